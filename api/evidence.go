@@ -14,6 +14,8 @@ type Evidence struct {
 	Compared Compared `json:"compared,omitzero"`
 	// Hold is text that says why the rollout is held, if it is.
 	Hold string `json:"hold,omitempty"`
+	// Held is that of RolloutDetail.
+	Held *HeldChange `json:"held,omitempty"`
 	// Undo is that of Rollout.
 	Undo *RolloutUndo `json:"undo,omitempty"`
 	// Userspace is set for a package update or a restart. Its crash statistics matter only once a host has crashed.

@@ -314,6 +314,11 @@ type RolloutDetail struct {
 	Members []RolloutHost `json:"members"`
 	// PackageSets are the package versions that the rollout froze. They are omitted if the request had a cursor.
 	PackageSets []PackageSet `json:"package_sets,omitempty"`
+	// Updates lists each update of a package rollout with what has become of it, the failed ones first. An archived
+	// rollout has none. If the request had a cursor, they are omitted while no update has failed or is blocked.
+	Updates []RolloutUpdate `json:"updates,omitempty"`
+	// Held is set while the gate holds a version. It is omitted if the request had a cursor.
+	Held *HeldChange `json:"held,omitempty"`
 	// Cursor is the value to send with the next request.
 	Cursor uint64 `json:"cursor,omitempty"`
 }
@@ -365,6 +370,11 @@ type Wave struct {
 	Hosts int `json:"hosts"`
 	// Phases counts the wave's hosts by HostPhase.
 	Phases map[string]int `json:"phases"`
+	// UpdateFailures is the number of hosts on which a package update failed in this wave, apart from those in
+	// the phase "failed". It is set only together with the Updates of RolloutDetail.
+	UpdateFailures int `json:"update_failures,omitempty"`
+	// Dropped is the number of those that kept no update, and so left the wave. Phases does not count them.
+	Dropped int `json:"dropped,omitempty"`
 	// SoakLeftS is the remaining soak time, in seconds.
 	SoakLeftS float64 `json:"soak_left_s,omitempty"`
 	// SoakUntil is when the soak ends. It is set while the wave is soaking.

@@ -74,7 +74,7 @@ ansible: setup ## Join HOSTS hosts to a real server with the Ansible playbook
 
 pictures: setup ## Take the README's screenshots in docs/pictures
 	mkdir -p $(or $(DOCS_OUT),$(CURDIR)/docs)/pictures
-	AFLOAT_PICTURES=$(or $(DOCS_OUT),$(CURDIR)/docs)/pictures $(call run,test/browser,TestDefaultDemo$$/^(overview|rollout),10m)
+	AFLOAT_PICTURES=$(or $(DOCS_OUT),$(CURDIR)/docs)/pictures $(call run,test/browser,TestDefaultDemo$$/^(overview|rollout|caught),10m)
 
 # Live patches
 

@@ -47,6 +47,8 @@ type Defect struct {
 	Hidden bool
 	// Lasting is set if the failure outlasts the version, until the host is repaired.
 	Lasting bool
+	// Log is what the package's service logs. If it is set, that service fails even if After is zero.
+	Log string
 }
 
 func (d Defect) concerns(host, name, version string) bool {

@@ -185,6 +185,12 @@ func (h *host) breakage(now time.Duration) (all []converge.Fault) {
 		fault, lasts := p.damage[name]
 		if !lasts {
 			fault = faultOf(name, p.breaksAt(name) > p.installed[name].at && !p.lacks(name, p.version(name)))
+			p.defectsOf(name, func(d Defect, shows time.Duration) {
+				if d.Log != "" && shows <= now {
+					fault = faultOf(name, true)
+					fault.UnitLog = d.Log
+				}
+			})
 		}
 		all = append(all, fault)
 	}

@@ -28,6 +28,7 @@ func TestDefaultDemo(t *testing.T) {
 		b.follow("main", "wave")
 		b.picture("rollout", 912)
 	})
+	t.Run("caught", func(t *testing.T) { explainsTheCaughtUpdate(b.in(t), demo) })
 	t.Run("solve", func(t *testing.T) {
 		b.in(t).open("/")
 		b.follow("#attention", "Revert")

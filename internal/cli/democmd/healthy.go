@@ -98,7 +98,7 @@ func healthyEvents(now time.Time) []event {
 		{setUp, store("weekly-security", fleetUpdates+weekly(todaysRun))},
 		{setUp, store("queue-security", queueUpdates+weekly(ago(0, 6)))},
 		{setUp, store("monthly-reboot", fleetReboot+fmt.Sprintf("schedule: 0 9 %d * * UTC\n", ago(12, 0).Day()))},
-		{setUp, breakFirstRelease("rabbitmq-server")},
+		{setUp, breakFirstRelease("rabbitmq-server", brokerLog)},
 		{ago(26, 3), publishCVEs(2)},
 		{ago(26, 2), publishPatch("kernel-fixes-1", 2, distros...)},
 		{ago(26, 2), start(ci, livePolicy("kernel-fixes-1"))},
@@ -121,11 +121,16 @@ func healthyEvents(now time.Time) []event {
 	return events
 }
 
-// breakFirstRelease makes the first update of a Debian package fail the health checks.
-func breakFirstRelease(name string) action {
+// brokerLog is made up, like the fault that it describes.
+const brokerLog = `Starting rabbitmq-server.service - RabbitMQ Messaging Server...
+BOOT FAILED: unknown setting "queue_index_embed_msgs_below" in /etc/rabbitmq/rabbitmq.conf, line 12
+rabbitmq-server.service: Main process exited, code=exited, status=1/FAILURE`
+
+// breakFirstRelease makes the service of a Debian package fail with its first update, and write a log.
+func breakFirstRelease(name, log string) action {
 	return func(_ context.Context, d *driver) error {
 		n := slices.IndexFunc(d.story.releases, func(r release) bool { return r.name == name })
-		d.archive.repository(debian).AddDefect(sim.Defect{Name: name, Version: d.story.releases[n].in(debian, n).Version, Hosts: "*"})
+		d.archive.repository(debian).AddDefect(sim.Defect{Name: name, Version: d.story.releases[n].in(debian, n).Version, Hosts: "*", Log: log})
 		return nil
 	}
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/afloat-project/afloat/internal/base/lazy"
 	"github.com/afloat-project/afloat/internal/base/reason"
 	"github.com/afloat-project/afloat/internal/cli/cmdutil"
+	"github.com/afloat-project/afloat/internal/model/wire"
 	"github.com/afloat-project/afloat/internal/server/view"
 )
 
@@ -22,12 +23,16 @@ type eventLog struct {
 	waves map[string]api.WaveState // by name
 	hosts map[string]string        // the last event of each host, by ID
 	told  map[string]string        // the first host that had each reason
-	noted string
-	debt  debtTracker
+	// waiting counts the waiting hosts of the last response by their reason.
+	waiting map[string]int
+	// failed has what was last printed of each failed update.
+	failed map[string]string
+	noted  string
+	debt   debtTracker
 }
 
 func newEventLog(out io.Writer) *eventLog {
-	return &eventLog{out: out, waves: map[string]api.WaveState{}, hosts: map[string]string{}, told: map[string]string{}}
+	return &eventLog{out: out, waves: map[string]api.WaveState{}, hosts: map[string]string{}, told: map[string]string{}, failed: map[string]string{}}
 }
 
 // show prints the events of one response. The response does not order them, so causes come before
@@ -41,7 +46,11 @@ func (l *eventLog) show(d api.RolloutDetail) {
 		l.state(r)
 	}
 	byWave, reverts := map[string][]api.RolloutHost{}, []api.RolloutHost{}
+	l.waiting = map[string]int{}
 	for _, h := range d.Members {
+		if h.Phase == api.HostWaiting {
+			l.waiting[h.Reason]++
+		}
 		if h.Phase == api.HostReverting || h.Phase == api.HostReverted {
 			reverts = append(reverts, h)
 		} else {
@@ -52,6 +61,7 @@ func (l *eventLog) show(d api.RolloutDetail) {
 		l.wave(r, w, byWave[w.Name])
 	}
 	l.showHosts(r, byWave[""])
+	l.failures(d)
 	if r.State != api.RolloutRunning && !r.Ended {
 		l.state(r)
 	}
@@ -71,6 +81,17 @@ func (l *eventLog) show(d api.RolloutDetail) {
 		l.state(r)
 	}
 	l.last = r
+}
+
+// failures prints each failed update, and again when the state of its hosts changes.
+func (l *eventLog) failures(d api.RolloutDetail) {
+	for _, g := range view.FailedGroups(d.ID, d.Updates) {
+		text := strings.TrimSuffix(g.Headline()+": "+g.Cause, ": ") + ". " + g.HealthText()
+		if key := fmt.Sprint(g.Failed.Count, g.Recovered()); l.failed[g.Names[0]] != key {
+			l.failed[g.Names[0]] = key
+			l.say("%s", wire.Line(text, wire.MaxMessage))
+		}
+	}
 }
 
 // debtTracker follows a rollout's Debt, whose text changes with every forecast.
@@ -112,7 +133,9 @@ func (l *eventLog) state(r api.Rollout) {
 }
 
 func (l *eventLog) wave(r api.Rollout, w api.Wave, hosts []api.RolloutHost) {
-	was, empty := l.waves[w.Name], reason.Code(w.Code) == reason.WaveEmpty
+	w = view.WithFailures(w)
+	was, failed := l.waves[w.Name], w.Phases[string(api.HostFailed)]
+	empty := reason.Code(w.Code) == reason.WaveEmpty && failed == 0
 	began := w.State != api.WaveWaiting && (w.State != api.WaveCanceled || len(w.Phases) > 0)
 	if began && !empty && (was == "" || was == api.WaveWaiting) {
 		l.say("wave %s started (%s)", w.Name, humanize.Count(w.Hosts, "host"))
@@ -120,6 +143,8 @@ func (l *eventLog) wave(r api.Rollout, w api.Wave, hosts []api.RolloutHost) {
 	l.showHosts(r, hosts)
 	switch l.waves[w.Name] = w.State; {
 	case w.State == was:
+	case w.State == api.WaveOver && failed > 0:
+		l.say("wave %s ended with %s", w.Name, humanize.Count(failed, "failed host"))
 	case empty:
 		l.say("wave %s skipped: %s", w.Name, w.Reason)
 	case w.State == api.WaveOver:
@@ -144,8 +169,11 @@ func (l *eventLog) showHosts(r api.Rollout, hosts []api.RolloutHost) {
 			if slices.Contains(routine, reason.Code(h.Code)) || l.told[why] != "" {
 				continue
 			}
-			if key = h.Code; !queued(h) { // a budget's text changes with every host that uses it
-				event = "skipped"
+			key = h.Code // a limit's text changes with every host that uses it
+			if n := l.waiting[h.Reason]; n > 1 && l.hosts[h.ID] != key {
+				l.hosts[h.ID], l.told[why] = key, h.Name
+				l.say("%s and %s: %s (%s)", h.Name, humanize.Count(n-1, "more host"), event, why)
+				continue
 			}
 		case api.HostAdmitted:
 			event = "starting"

@@ -73,7 +73,9 @@ func headline(e api.Evidence) string {
 		return gate.LevelHold.With(e.Hold)
 	case e.Undo != nil && len(e.Undo.Packages) > 0:
 		return "an operator has reverted updates; no stop rule holds the others"
-	case e.Undo != nil && len(e.Updates) == 0:
+	case e.Undo != nil && len(e.Updates) > 0:
+		return "updates failed on some hosts, and the rollout was reverted"
+	case e.Undo != nil:
 		return "the rollout was reverted; no stop rule applies now"
 	case len(e.Updates) > 0:
 		return "updates failed on some hosts; no stop rule holds the others"
@@ -84,6 +86,7 @@ func headline(e api.Evidence) string {
 func findings(e api.Evidence) (f fields) {
 	crashStatistics := !e.Userspace || len(e.Events) > 0
 	f.add("Verdict", headline(e))
+	addHeld(&f, e.Held, true)
 	f.add("Revert", view.UndoText(api.Rollout{Undo: e.Undo}))
 	for _, x := range e.Gate.Findings {
 		switch {
@@ -93,7 +96,9 @@ func findings(e api.Evidence) (f fields) {
 			f.add("Finding", x.Text, x.Detail)
 		}
 	}
-	f.add("Observed", fmt.Sprintf("%s with the change, for %s in total", humanize.Count(e.Exposed, "host"), hostTime(e.Hours)))
+	if e.Exposed > 0 || len(e.Updates) == 0 { // hosts that failed at once were never observed with the change
+		f.add("Observed", fmt.Sprintf("%s with the change, for %s in total", humanize.Count(e.Exposed, "host"), hostTime(e.Hours)))
+	}
 	crashes := "none"
 	if len(e.Events) > 0 {
 		crashes = humanize.Count(e.Crashed, "host")
@@ -122,6 +127,7 @@ func failedUpdates(all []api.UpdateFailure) (lines []string) {
 		f.add("Host", wire.Line(u.Name, wire.MaxMessage))
 		f.add("Updates", wire.Line(strings.Join(u.Updates, ", "), wire.MaxMessage))
 		f.add("Cause", wire.Line(strings.TrimSuffix(u.Code+": "+u.Detail, ": "), wire.MaxMessage))
+		f.add("Proof", u.Proof)
 		if u.Installations > 1 {
 			f.add("Search", humanize.Count(u.Installations, "installation"))
 		}

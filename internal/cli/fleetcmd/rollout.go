@@ -82,6 +82,7 @@ Hosts that have the change keep it.
 A revert that is under way is paused too, except on hosts that the change has broken.`
 	resumeHelp = `Resume a paused or held rollout. Resuming a hold accepts its cause, such as a
 crash, and the rollout continues despite it. Read "afloat rollout evidence" first.
+An update that is blocked stays blocked: to try it again, run "afloat unblock" first.
 A paused or held revert goes on, without the hosts that it has broken.
 
 The exit code is 3 while the emergency stop keeps hosts from continuing.`
@@ -242,7 +243,12 @@ func newRolloutStatus(socket *string) *cobra.Command {
 	cmd := &cobra.Command{Use: "status ROLLOUT", Short: "Show a rollout's state, progress and next step",
 		Long: `Show a rollout's state, its progress by wave, what it is waiting for, its ETA
 and the next command, on one screen. A name in brackets after the state is the
-stop rule that held or ended the rollout.
+stop rule that held or ended the rollout. A held version is named, with every
+other rollout that has it.
+
+The updates of a package rollout follow, the failed ones first: each with its
+cause, the proof, what afloat did, how the hosts are now, what happens next, and
+the service's log.
 
 --verbose shortens nothing, and adds the gate's findings, the frozen package
 versions and a table of hosts.
@@ -265,7 +271,7 @@ The exit code is 3 if the rollout has ended in any state but complete.`,
 		}
 		details := *verbose || output.Of(cmd).String() == output.Wide
 		if !output.Structured(cmd) {
-			if _, err := fmt.Fprintln(cmd.OutOrStdout(), strings.Join(summary(d, cmdutil.Now(), details), "\n")); err != nil {
+			if _, err := fmt.Fprintln(cmd.OutOrStdout(), strings.Join(append(summary(d, cmdutil.Now(), details), updateLines(d, details)...), "\n")); err != nil {
 				return err
 			}
 			if !details {
@@ -317,6 +323,9 @@ func newRolloutDo(socket *string, verb api.RolloutVerb, short, long string) *cob
 		case api.VerbResume:
 			if r.Passed != "" {
 				fmt.Fprintln(output.Messages(cmd), r.Passed)
+			}
+			if text := view.StillBlocked(r.Obstacles); text != "" && r.Undo == nil {
+				fmt.Fprintf(output.Messages(cmd), "warning: %s; see \"afloat rollout status %s\"\n", text, r.ID)
 			}
 		case api.VerbAbort:
 			if err := keepers(cmd, cmdutil.Dial(*socket), r); err != nil {

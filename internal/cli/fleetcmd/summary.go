@@ -30,7 +30,7 @@ const (
 func summary(d api.RolloutDetail, now time.Time, verbose bool) []string {
 	r := d.Rollout
 	waves, current := waveLines(r)
-	groups, obstacles, warnings := hostGroups(d), obstacleLines(r, verbose), warningsOf(r)
+	groups, obstacles, warnings := hostGroups(d), obstacleLines(d, verbose), warningsOf(r)
 	coverage := coverageLines(d)
 	if !verbose {
 		obstacles, coverage = firstOf(obstacles, maxGroups, "reason"), firstOf(coverage, maxGroups, "reason")
@@ -44,6 +44,7 @@ func summary(d api.RolloutDetail, now time.Time, verbose bool) []string {
 		why = "requested " + why
 	}
 	f.add("Reason", why)
+	addHeld(&f, d.Held, verbose)
 	f.add("Added", addedCVEs(r, verbose))
 	f.add("Stopped", r.Stopped)
 	f.add("Progress", progressOf(r))
@@ -54,7 +55,7 @@ func summary(d api.RolloutDetail, now time.Time, verbose bool) []string {
 	f.add("Waves", waves...)
 	f.add("Hosts", groups...)
 	f.add("Coverage", coverage...)
-	f.add("Updates", obstacles...)
+	f.add("Updates", append([]string{view.OutcomeCounts(d.Updates)}, obstacles...)...)
 	f.add("Services", serviceLines(r, verbose)...)
 	f.add("Waiting", waitOf(d))
 	if b := r.ErrorBudget; b != nil && b.Reason != r.Reason {
@@ -225,12 +226,19 @@ func currentWave(r api.Rollout) int {
 }
 
 func waveLines(r api.Rollout) (lines []string, current int) {
-	nameWidth, countWidth := 0, 0
-	for _, w := range r.Waves {
+	nameWidth, countWidth, waves := 0, 0, slices.Clone(r.Waves)
+	for i := range waves {
+		waves[i] = view.WithFailures(waves[i])
+	}
+	for _, w := range waves {
 		nameWidth, countWidth = max(nameWidth, len(w.Name)), max(countWidth, len(fmt.Sprint(w.Hosts)))
 	}
-	for _, w := range r.Waves {
-		line := fmt.Sprintf("%-*s  %s  %*s  %s", nameWidth, w.Name, bar(w), 2*countWidth+1, fmt.Sprintf("%d/%d", settled(w), w.Hosts), waveState(w))
+	for _, w := range waves {
+		figure := "-"
+		if w.Hosts > 0 {
+			figure = fmt.Sprintf("%d/%d", settled(w), w.Hosts)
+		}
+		line := fmt.Sprintf("%-*s  %s  %*s  %s", nameWidth, w.Name, bar(w), 2*countWidth+1, figure, view.WaveState(w))
 		counts := view.PhaseCounts(r, w.Phases)
 		delete(counts, string(api.HostDone)) // the bar shows these two
 		delete(counts, string(api.HostSoaking))
@@ -240,20 +248,6 @@ func waveLines(r api.Rollout) (lines []string, current int) {
 		lines = append(lines, line)
 	}
 	return lines, currentWave(r)
-}
-
-func waveState(w api.Wave) string {
-	switch {
-	case reason.Code(w.Code) == reason.WaveEmpty:
-		return "skipped"
-	case w.State == api.WaveOver:
-		return "passed"
-	case w.State == api.WaveOpen:
-		return "in progress"
-	case w.State == api.WaveCanceled:
-		return "canceled"
-	}
-	return string(w.State)
 }
 
 // settled counts the hosts of a wave that have reached the target.
@@ -309,8 +303,12 @@ func hostGroups(d api.RolloutDetail) (lines []string) {
 }
 
 // obstacleLines lists the package updates that are blocked or that hosts left out.
-func obstacleLines(r api.Rollout, verbose bool) (lines []string) {
+func obstacleLines(d api.RolloutDetail, verbose bool) (lines []string) {
+	r := d.Rollout
 	for _, o := range r.Obstacles {
+		if explainedByFailures(o, d.Updates) {
+			continue
+		}
 		if reason.Code(o.Code) == reason.HostSetAside && slices.ContainsFunc(r.Lacks, func(l api.MissingHosts) bool { return l.Code == o.Code }) {
 			continue // hostGroups lists those
 		}
@@ -501,9 +499,9 @@ func warningsOf(r api.Rollout) (lines []string) {
 // step is a command with its purpose.
 type step struct{ command, purpose string }
 
-// nextCommands returns up to three commands that can be pasted into a shell.
+// nextCommands returns the commands that can be pasted into a shell.
 func nextCommands(d api.RolloutDetail) (lines []string) {
-	steps, width := append(nextSteps(d), exclusion(d.Rollout)...), 0
+	steps, width := slices.Concat(pauseSteps(d.Held), nextSteps(d), exclusion(d.Rollout)), 0
 	for _, s := range steps {
 		width = max(width, len(s.command))
 	}
@@ -525,6 +523,8 @@ func nextSteps(d api.RolloutDetail) []step {
 		return []step{do("resume", "approve it, as another operator"), do("abort", "or cancel it")}
 	case code == reason.RuleWaveApproval:
 		return []step{do("promote", "approve the next wave"), do("revert", "or undo the change"), do("abort", "or end it and keep the change")}
+	case d.Can(api.VerbResume) && blockedSteps(d) != nil:
+		return blockedSteps(d)
 	case d.Can(api.VerbResume) && code == reason.Operator:
 		return []step{do("resume", "continue"), do("revert", "or undo the change"), do("abort", "or end it and keep the change")}
 	case d.Can(api.VerbResume):

@@ -9,6 +9,7 @@ import (
 	"os"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 	"golang.org/x/sys/unix"
@@ -16,7 +17,9 @@ import (
 	"github.com/afloat-project/afloat/api"
 	"github.com/afloat-project/afloat/internal/base/flags"
 	"github.com/afloat-project/afloat/internal/base/output"
+	"github.com/afloat-project/afloat/internal/base/wait"
 	"github.com/afloat-project/afloat/internal/cli/cmdutil"
+	"github.com/afloat-project/afloat/internal/engine/state"
 	"github.com/afloat-project/afloat/internal/model/wire"
 )
 
@@ -24,7 +27,8 @@ func newRolloutWatch(socket *string) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "watch ROLLOUT", Short: "Follow a rollout until it ends",
 		Long: `Follow a rollout until it ends. A terminal shows a live summary; a pipe gets one
-line for each event. Interrupting the command does not affect the rollout.
+line for each event. Interrupting the command does not affect the rollout. If the
+stored policy of that name is about to run, the command waits for that rollout.
 
 A held or paused rollout has not ended, so the command keeps waiting. The exit
 code is 0 if every selected host has the target, and 3 otherwise. It is 4 if
@@ -36,6 +40,9 @@ code is 0 if every selected host has the target, and 3 otherwise. It is 4 if
 	limit := timeoutFlag(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		defer limit(cmd)()
+		if err := awaitRun(cmd, cmdutil.Dial(*socket), args[0]); err != nil {
+			return err
+		}
 		if !output.Structured(cmd) {
 			return watch(cmd, newView(cmd.OutOrStdout()), cmdutil.Dial(*socket), args[0])
 		}
@@ -44,6 +51,25 @@ code is 0 if every selected host has the target, and 3 otherwise. It is 4 if
 		return cmp.Or(view.err, err)
 	}
 	return output.AddFlags(cmd)
+}
+
+// awaitRun waits while the stored policy of that name is about to run. Until then, the name would mean its previous rollout.
+func awaitRun(cmd *cobra.Command, c *api.Client, name string) error {
+	if state.IsID(name) {
+		return nil
+	}
+	for announced := false; ; announced = true {
+		p, err := c.Policy(cmd.Context(), name)
+		if due := err == nil && p.State == api.PolicyDue && p.WaitingHosts == 0; !due { // the watch reports any error
+			return nil
+		}
+		if !announced {
+			fmt.Fprintf(cmd.ErrOrStderr(), "waiting for policy %s to start its rollout\n", name)
+		}
+		if wait.Sleep(cmd.Context(), 250*time.Millisecond) != nil {
+			return fmt.Errorf("stopped waiting for policy %s: %w", name, context.Cause(cmd.Context()))
+		}
+	}
 }
 
 // exitTimeout is the exit code when --timeout has passed.
@@ -166,9 +192,14 @@ func (s *screen) show(d api.RolloutDetail) {
 		}
 	}
 	d.Members = s.members
-	s.draw(slices.DeleteFunc(summary(d, cmdutil.Now(), false), func(line string) bool {
+	failures := failureLines(d, false)
+	if len(failures) == 0 { // only the first response has the updates then
+		d.Updates = nil
+	}
+	lines := slices.DeleteFunc(summary(d, cmdutil.Now(), false), func(line string) bool {
 		return strings.HasPrefix(line, "Next:") && strings.Contains(line, "afloat rollout watch ")
-	}))
+	})
+	s.draw(append(lines, failures...))
 }
 
 func (s *screen) note(text string) { s.draw([]string{text}) }

@@ -76,6 +76,9 @@ func EvidenceOf(s *state.State, v *index.View, id string, now time.Time) (Eviden
 	facts := t.Facts(r)
 	e := Evidence{Events: []Event{}, Gate: gate.Decide(r.Policy.Gate, facts), Levels: gate.LevelsOf(r.Policy.Gate), Exposed: facts.Exposed, Hours: facts.Hours}
 	e.Summary, e.Compared, e.Hold, e.Userspace = r.Summary(), r.Compared(), r.Hold.String(), r.Policy.Target.Userspace()
+	if r.Held() && e.Hold == "" { // the gate has paused it
+		e.Hold = r.Reason
+	}
 	e.Undo = tally.UndoOf(t, r)
 	e.Updates, e.Crashed = updateFailures(t.Inventory, r), r.CrashedHosts()
 	if x := ofRecords(r).shown(); x != nil {

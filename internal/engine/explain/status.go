@@ -94,6 +94,8 @@ type Status struct {
 	Sets []packages.Set `json:"sets,omitempty"`
 	// Obstacles are the updates that are blocked or that hosts left out. An archive has only the blocked ones.
 	Obstacles []Obstacle `json:"obstacles,omitempty"`
+	// Updates is what has become of each update. StatusOf leaves it out: it takes another pass over the hosts.
+	Updates UpdateReport `json:"-"`
 	// Services is what it has restarted, and left with old code.
 	Services rollout.Services `json:"services,omitzero"`
 	// Fault is the internal error that keeps the server from deciding or describing it, "" for none.

@@ -31,13 +31,18 @@ func (c Compared) Add(o Compared) Compared {
 // Summary is the headline of a verdict that stops nothing. It is "" if no host was compared.
 // troubled is set if some hosts failed or crashed, or an operator overrode a stop rule.
 func (c Compared) Summary(troubled bool) string {
+	if troubled {
+		return c.After(hosts(c.Hosts) + " passed, despite failures or an accepted hold")
+	}
+	return c.After("no problems found on " + hosts(c.Hosts))
+}
+
+// After returns a headline, followed by what was compared. It is "" if no host was.
+func (c Compared) After(headline string) string {
 	if c.Hosts == 0 {
 		return ""
 	}
-	parts := []string{"no problems found on " + hosts(c.Hosts)}
-	if troubled {
-		parts[0] = hosts(c.Hosts) + " passed, despite failures or an accepted hold"
-	}
+	parts := []string{headline}
 	add := func(n int, text string) {
 		switch {
 		case n == c.Hosts:

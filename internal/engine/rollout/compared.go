@@ -3,7 +3,9 @@ package rollout
 import (
 	"slices"
 
+	"github.com/afloat-project/afloat/internal/base/humanize"
 	"github.com/afloat-project/afloat/internal/engine/gate"
+	"github.com/afloat-project/afloat/internal/model/fleet"
 )
 
 // Compared returns what the gate looked at in the waves that are over.
@@ -27,5 +29,25 @@ func (r *Rollout) Summary() string {
 	if r.Held() || r.Phase == PhaseReverting || r.Phase == PhaseReverted || len(r.Undo.Releases)+len(r.Withdrawn) > 0 {
 		return ""
 	}
-	return r.Compared().Summary(r.Troubled())
+	c := r.Compared()
+	if failed := r.accused(); len(failed) > 0 {
+		return c.After(humanize.List(failed, 3, len(failed)) + " failed; the updates that hosts kept caused no problems on " + fleet.Count(c.Hosts))
+	}
+	return c.Summary(r.Troubled())
+}
+
+// accused returns the updates that hosts have failed with, if that is all that went wrong.
+func (r *Rollout) accused() (names []string) {
+	if r.Count(Failed)+len(r.Unhealthy)+len(r.Down)+len(r.Crashed)+len(r.Boots.Down)+len(r.Boots.Early) > 0 || r.Passed != "" {
+		return nil
+	}
+	for _, f := range r.Findings {
+		for _, release := range f.Releases {
+			if f.Accuses() {
+				names = append(names, string(release))
+			}
+		}
+	}
+	slices.Sort(names)
+	return slices.Compact(names)
 }

@@ -169,7 +169,7 @@ func Ended(t *index.Moment, r *rollout.Rollout) (Tally, []rollout.WaveResult) {
 	lacks, skipped := lackGroups{}, c.Of-admitted-scope.Had
 	eachMember(t.State, t.Inventory, r, scope, func(m rollout.Member) {
 		why := cause{PhaseCode(m.Phase), r.Label(m.Phase)}
-		switch no := rejectedIn(r, t.State.Decided(m.Host)); {
+		switch no := RejectedIn(r, t.State.Decided(m.Host)); {
 		case no != nil && !m.Had && (m.Phase.Exposed() || m.Phase == rollout.Waiting):
 			why = cause{no.Code, "left out " + string(no.Release)}
 			c.Failed, c.Have, skipped = c.Failed+1, c.Have-oneIf(m.Phase.Exposed()), skipped-oneIf(!m.Phase.Exposed())
@@ -191,8 +191,8 @@ func Ended(t *index.Moment, r *rollout.Rollout) (Tally, []rollout.WaveResult) {
 
 const notStarted = "not started"
 
-// rejectedIn returns an update that failed on a host in the rollout, or nil.
-func rejectedIn(r *rollout.Rollout, h *state.Host) *state.Rejection {
+// RejectedIn returns an update that failed on a host in the rollout, or nil.
+func RejectedIn(r *rollout.Rollout, h *state.Host) *state.Rejection {
 	if h != nil {
 		if i := slices.IndexFunc(h.Rejected, func(no state.Rejection) bool { return no.Rollout == r.ID }); i >= 0 {
 			return &h.Rejected[i]

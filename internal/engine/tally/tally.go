@@ -108,7 +108,9 @@ func (c *counter) add(out *Tally, lacks lackGroups, hosts iter.Seq2[int32, *inde
 			out.Of++
 			lacks.add(x.Status.ID, at.why)
 			out.Underway += oneIf(at.underway)
-			out.Failed += oneIf(Failure(at.why.code) || downIn(c.r, x))
+			// Once its update is blocked, a host that has failed with it lacks it for the same reason as all others.
+			rejected := at.why.code != reason.HostReverted && RejectedIn(c.r, x.Decided) != nil
+			out.Failed += oneIf(Failure(at.why.code) || rejected || downIn(c.r, x))
 			out.Reverted += oneIf(at.why.code == reason.HostReverted)
 		case at.offline:
 			out.Of++

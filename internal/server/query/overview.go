@@ -42,6 +42,9 @@ func (s *Service) Overview(ctx context.Context, census Census) (n api.Overview, 
 		return n, err
 	}
 	n.Needs, n.Running = attention.OfFleet(n, found)
+	if err := s.nameOtherRollouts(ctx, n.Needs); err != nil {
+		return n, err
+	}
 	n.Needs = slices.Concat(n.Needs, identities, attention.OfApprovals(approvals), leftovers, policies)
 	if !scope.Of(ctx).Limited() {
 		n.Needs = append(n.Needs, s.serverAlerts(ctx)...)

@@ -22,7 +22,12 @@ func (s *Service) RolloutPage(ctx context.Context, id string, q view.RolloutQuer
 		page.Status, _, _, err = s.Follow(ctx, id, Nobody)
 	case whole:
 		failed := s.addDetails(ctx, &page, q)
-		err = NoteFault(ctx, &page.Status, failed)
+		if err = NoteFault(ctx, &page.Status, failed); err == nil {
+			err = s.AddUpdates(ctx, &page.Status)
+		}
+		if err == nil {
+			page.Held, err = s.HeldChangeOf(ctx, &page.Status)
+		}
 	}
 	return page, err
 }

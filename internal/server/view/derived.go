@@ -1,10 +1,14 @@
 package view
 
 import (
+	"slices"
 	"strings"
 
 	"github.com/afloat-project/afloat/api"
+	"github.com/afloat-project/afloat/internal/base/reason"
 	"github.com/afloat-project/afloat/internal/engine/gate"
+	"github.com/afloat-project/afloat/internal/engine/needs"
+	"github.com/afloat-project/afloat/internal/engine/rollout"
 	"github.com/afloat-project/afloat/internal/model/cve"
 	"github.com/afloat-project/afloat/internal/model/kernel"
 	"github.com/afloat-project/afloat/internal/model/wire"
@@ -21,8 +25,15 @@ func ReportedPhase(h api.Host) string {
 	return label(string(h.Report.Phase), h.PhaseLabel, wire.Action(h.Action).Kind())
 }
 
-// ExplainedPhase returns the display name of a host's phase in its rollout.
+// ExplainedPhase returns the display name of a host's phase in its rollout. As on the rollout's page,
+// a host has failed if one of its updates has, even if it has kept the others.
 func ExplainedPhase(e api.Explanation) string {
+	failed := slices.ContainsFunc(e.Needs, func(n api.Need) bool {
+		return n.Rollout == e.Rollout && needs.KindOf(reason.Code(n.Code)) == needs.Failed
+	})
+	if failed && e.Rollout != "" && !rollout.HostPhase(e.Phase).Acting() {
+		return string(api.HostFailed)
+	}
 	return label(string(e.Phase), e.Host.PhaseLabel, wire.Action(e.Host.Action).Kind())
 }
 

@@ -98,6 +98,9 @@ func PreviewOf(verb api.RolloutVerb, f Facts) Preview {
 		if f.Overrides != "" {
 			out.Warnings = []string{f.Overrides}
 		}
+		if text := StillBlocked(RolloutObstacles(f.Status.Obstacles)); text != "" && !slices.Contains(f.Status.RevertVerbs, state.Resume) {
+			out.Warnings = append(out.Warnings, text+". If the block is wrong, unblock first.")
+		}
 	case api.VerbAbort:
 		out.Effects = []Effect{effect(n.waiting, notStarted, "Never start"), effect(n.early, "Starting", "Cancel their action"), effect(n.late, inProgress, "Finish their action"), effect(n.changed, haveIt, "Keep it")}
 		out.Notes = []string{"An aborted rollout cannot be resumed. You can still revert it."}

@@ -67,8 +67,12 @@ func EventOf(entry audit.Entry) (Event, bool) {
 // which may not reach back to its start.
 func Events(p Page, logged []Event) []Event {
 	all := []Event{{At: p.Status.Started, Tone: Neutral, Title: "Started", By: p.Status.By}}
-	for _, w := range p.Record.Waves {
-		all = append(all, waveEvents(w)...)
+	for i, w := range p.Record.Waves {
+		failed := p.Status.Updates.Waves[i].Hosts
+		if i < len(p.Status.Waves) {
+			failed += p.Status.Waves[i].Hosts[rollout.Failed]
+		}
+		all = append(all, waveEvents(w, failed)...)
 	}
 	for _, e := range p.Evidence.Events {
 		all = append(all, faultEvent(e))
@@ -84,8 +88,8 @@ func Events(p Page, logged []Event) []Event {
 	return all
 }
 
-func waveEvents(w rollout.Wave) (out []Event) {
-	if w.Opened.IsZero() || !w.Closed.IsZero() && w.Verdict == "" { // it had no hosts
+func waveEvents(w rollout.Wave, failed int) (out []Event) {
+	if w.Opened.IsZero() || !w.Closed.IsZero() && w.Verdict == "" && failed == 0 { // it had no hosts
 		return nil
 	}
 	name := "Wave " + w.Name
@@ -97,6 +101,9 @@ func waveEvents(w rollout.Wave) (out []Event) {
 		e := Event{At: w.Closed, Tone: Good, Title: name + " passed"}
 		if w.Verdict != gate.LevelGo && w.Verdict != gate.LevelInconclusive {
 			e.Detail = w.Why
+		}
+		if failed > 0 {
+			e.Tone, e.Title = Warning, name+" ended with "+humanize.Count(failed, "failed host")
 		}
 		out = append(out, e)
 	}

@@ -3,8 +3,10 @@ package view
 import (
 	"cmp"
 	"iter"
+	"strings"
 
 	"github.com/afloat-project/afloat/api"
+	"github.com/afloat-project/afloat/internal/base/reason"
 	"github.com/afloat-project/afloat/internal/engine/eligible"
 	"github.com/afloat-project/afloat/internal/engine/explain"
 	"github.com/afloat-project/afloat/internal/engine/plan"
@@ -104,17 +106,35 @@ func (x Roster) Shown(faults []explain.Event) Members {
 	return withFaults(amendment(func(m api.RolloutHost) api.RolloutHost {
 		switch m.Phase {
 		case api.HostWaiting:
-			return resolve(m)
+			if m = resolve(m); m.Code != string(reason.AlreadyApplied) {
+				m = x.withRejection(m)
+			}
 		case api.HostSoaking, api.HostDone:
 			m.Reason = cmp.Or(m.Reason, RebootText(m))
 			if b := x.leftOut(fleet.HostID(m.ID)); b != nil && tally.Failure(b.Code) {
 				m.Phase, m.Reason = api.HostFailed, b.Reason
 			}
+			m = x.withRejection(m)
 		case api.HostReverted:
 			m.Reason = "" // the agent's last message, which is about the state that the host returned to
 		}
 		return m
 	}).to(x.All()), faults)
+}
+
+// withRejection shows a host as failed if one of the rollout's updates has failed on it.
+func (x Roster) withRejection(m api.RolloutHost) api.RolloutHost {
+	switch no := tally.RejectedIn(x.Rollout, x.State.Decided(fleet.HostID(m.ID))); {
+	case no == nil:
+	case no.Own:
+		m.Phase, m.Reason = api.HostFailed, no.Reason
+	default:
+		m.Phase, m.Reason = api.HostFailed, strings.TrimSuffix(string(no.Release)+" failed: "+no.Reason, ": ")
+		if place := x.State.Decided(fleet.HostID(m.ID)).In(x.Rollout.ID); place.Rollout != "" {
+			m.Wave = x.Rollout.Waves[place.Wave].Name
+		}
+	}
+	return m
 }
 
 // leftOut returns which updates of an open rollout a host has left out, or nil.

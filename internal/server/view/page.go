@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/afloat-project/afloat/api"
 	"github.com/afloat-project/afloat/internal/engine/explain"
 	"github.com/afloat-project/afloat/internal/engine/gate"
 	"github.com/afloat-project/afloat/internal/engine/policy"
@@ -16,6 +17,8 @@ type Page struct {
 	Record   Record
 	Evidence explain.Evidence
 	Hosts    Hosts
+	// Held is nil unless the gate holds a version.
+	Held *api.HeldChange
 }
 
 // Record is a copy of the parts of a rollout's record that its status leaves out.

@@ -65,6 +65,7 @@ func RolloutOf(st explain.Status, now time.Time) api.Rollout {
 	for i, w := range st.Waves {
 		r.Waves[i] = waveOf(w, now)
 		r.Waves[i].Code = string(waveCode(w, st))
+		r.Waves[i].UpdateFailures, r.Waves[i].Dropped = st.Updates.Waves[i].Hosts, st.Updates.Waves[i].Dropped
 		for phase, n := range r.Waves[i].Phases {
 			r.Phases[phase] += n
 			taken += n

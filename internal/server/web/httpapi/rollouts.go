@@ -107,10 +107,19 @@ func (o *API) follow(r *http.Request, cursor uint64) (api.RolloutDetail, error) 
 	for i, m := range members {
 		members[i].Code = cmp.Or(m.Code, string(tally.PhaseCode(rollout.HostPhase(m.Phase))))
 	}
-	d := api.RolloutDetail{Cursor: next, Rollout: o.server.ShowRollout(st, o.server.Now()), Members: members}
+	d := api.RolloutDetail{Cursor: next, Members: members}
+	if cursor == 0 || len(st.Obstacles) > 0 || st.Tally.Failed > 0 { // a client with a cursor asks several times a second
+		if err := o.server.AddUpdates(r.Context(), &st); err != nil {
+			return api.RolloutDetail{}, err
+		}
+	}
 	if cursor == 0 {
 		d.PackageSets = view.PackageSets(st.Sets)
+		if d.Held, err = o.server.HeldChangeOf(r.Context(), &st); err != nil {
+			return api.RolloutDetail{}, err
+		}
 	}
+	d.Rollout, d.Updates = o.server.ShowRollout(st, o.server.Now()), view.RolloutUpdates(st.Updates)
 	return d, nil
 }
 
@@ -120,7 +129,11 @@ func (o *API) evidence(r *http.Request, _ audit.Actor) (api.Evidence, error) {
 		return api.Evidence{}, err
 	}
 	e, err := o.server.Evidence(r.Context(), id)
-	return view.Evidence(e), err
+	out := view.Evidence(e)
+	if err == nil {
+		out.Held, err = o.server.HeldChange(r.Context(), id)
+	}
+	return out, err
 }
 
 func (o *API) explain(r *http.Request, _ audit.Actor) (api.Explanation, error) {

@@ -30,6 +30,8 @@ type rolloutView struct {
 	Map      view.Hosts
 	Query    view.RolloutQuery
 	Packages []string
+	Updates  updatesCard
+	Held     *api.HeldChange
 	At       address
 }
 
@@ -42,10 +44,15 @@ type waveStep struct {
 	Soak  time.Duration
 }
 
+// Failed counts the wave's failed hosts.
+func (w waveStep) Failed() int { return w.Phases[string(api.HostFailed)] }
+
 // gateView is the gate's verdict and what it rests on.
 type gateView struct {
 	explain.Evidence
 	Findings []badge
+	// Failed counts the hosts on which the change, or one of its updates, failed.
+	Failed int
 	// Chart is nil while there is nothing to draw.
 	Chart     *chart
 	Estimated time.Time
@@ -74,8 +81,13 @@ func (p *Pages) rolloutPage(r *http.Request, _ audit.Actor) (any, error) {
 func newRolloutView(r api.Rollout, page view.Page, logged []view.Event) rolloutView {
 	v := rolloutView{Rollout: r, Record: page.Record, Map: page.Hosts, Gate: gateView{Evidence: page.Evidence},
 		Packages: view.SetLines(view.PackageSets(page.Status.Sets))}
+	v.Updates, v.Held = newUpdatesCard(r.ID, view.RolloutUpdates(page.Status.Updates), page.Status.Updates.FailedHosts), page.Held
+	v.Gate.Failed = v.failedHosts()
 	for i, w := range r.Waves {
-		step := waveStep{Wave: w, Badge: stateBadge(waveState(w))}
+		step := waveStep{Wave: view.WithFailures(w), Badge: stateBadge(view.WaveState(w))}
+		if step.Failed() > 0 && step.Badge.Tone == toneNeutral && w.State == api.WaveOver {
+			step.Badge.Tone = toneWarn
+		}
 		if pol := page.Record.Policy; pol != nil && i < len(pol.Waves) {
 			step.Soak = pol.Waves[i].Soak
 		}
@@ -102,8 +114,23 @@ func newRolloutView(r api.Rollout, page view.Page, logged []view.Event) rolloutV
 		v.Reason = count(v.Hosts-v.Have, "host") + " lacked the change when the rollout finished"
 	}
 	v.dropRepeats()
+	if len(v.Updates.Failed) > 0 && v.reasonIsFailure() { // the card of the updates has the rest
+		v.Reason = v.Updates.headline()
+	}
 	return v
 }
+
+// reasonIsFailure reports whether failed updates are all that the rollout's reason is about.
+func (v rolloutView) reasonIsFailure() bool {
+	if v.Late != "" || v.Halted != "" || v.Fault != "" {
+		return false
+	}
+	onlyFailures := v.State == api.RolloutIncomplete && len(v.Obstacles()) == 0
+	return onlyFailures || reason.Code(v.Code) == reason.RuleUpdateUnhealthy && len(v.Gate.Findings) == 0
+}
+
+// failedHosts also counts the hosts whose failure has no bearing on the rollout's result, as after their own block.
+func (v rolloutView) failedHosts() int { return max(v.Failed, v.Updates.Hosts) }
 
 // dropRepeats removes the rollout's own reason from the lower parts of its page.
 func (v *rolloutView) dropRepeats() {
@@ -143,6 +170,8 @@ func (v rolloutView) Notice() badge {
 		return badge{stateBadge(string(v.Halted)).Tone, "Takes no late hosts"}
 	case v.State == api.RolloutHeld || v.Late != "":
 		return badge{toneWarn, "Held by the gate"}
+	case v.State == api.RolloutPaused && v.Rule != "" && reason.Code(v.Code) != reason.RuleSecondPerson:
+		return badge{toneWarn, "Paused by the gate"}
 	case v.State == api.RolloutRunning:
 		return badge{toneWarn, "Waiting"}
 	}
@@ -168,10 +197,26 @@ func (v rolloutView) ServiceRows() []view.ServiceRow { return view.ServiceRows(v
 
 // Obstacles returns the groups of hosts that lack the target for another reason than their turn.
 func (v rolloutView) Obstacles() []api.MissingHosts {
-	return slices.DeleteFunc(slices.Clone(v.Lacks), func(l api.MissingHosts) bool {
+	return slices.DeleteFunc(v.unexplained(v.Lacks), func(l api.MissingHosts) bool {
 		return v.Over() || reason.Code(l.Code) == reason.NotStarted || reason.Code(l.Code) == reason.InProgress
 	})
 }
+
+// Uncovered returns the groups of hosts that lack the target of a finished rollout now.
+func (v rolloutView) Uncovered() []api.MissingHosts {
+	if v.Coverage == nil {
+		return nil
+	}
+	return v.unexplained(v.Coverage.Lacks)
+}
+
+// unexplained leaves out the hosts that only lack an update which the page shows as failed.
+func (v rolloutView) unexplained(all []api.MissingHosts) []api.MissingHosts {
+	return slices.DeleteFunc(slices.Clone(all), func(l api.MissingHosts) bool { return len(v.Updates.Failed) > 0 && view.AboutFailure(l.Code) })
+}
+
+// ArchivedBlocks returns the updates that an archived rollout has blocked. Its other outcomes are not kept.
+func (v rolloutView) ArchivedBlocks() []api.UpdateObstacle { return v.Rollout.Obstacles }
 
 // Figures returns the tiles at the top of the page.
 func (v rolloutView) Figures() []tile {
@@ -182,14 +227,20 @@ func (v rolloutView) Figures() []tile {
 	} else if v.Result != nil && v.Result.State == v.State {
 		all[0].Label = "Result"
 	}
+	if len(v.Updates.Failed) > 0 && !changed.Undo { // a host that has kept its other updates is not in the figure
+		all[0].Note = "hosts got every update"
+	}
 	if c := v.Coverage; c != nil {
-		all = append(all, tile{Label: "Coverage now", Value: view.Figure(c.Covered, c.Hosts), Note: view.CoverageNote(*c)})
+		all = append(all, tile{Label: "Hosts that have it now", Value: view.Figure(c.Covered, c.Hosts), Note: view.CoverageNote(*c)})
 	} else {
 		all = append(all, tile{Label: "Wave", Value: v.waveProgress()})
 	}
-	failed := tile{Label: "Failed", Value: number(v.Failed), Tone: toneIf(v.Failed+v.Crashed > 0, toneBad)}
-	if v.Crashed > 0 || !v.Gate.Userspace {
+	failed := tile{Label: "Failed", Value: number(v.failedHosts()), Tone: toneIf(v.failedHosts()+v.Crashed > 0, toneBad)}
+	switch {
+	case v.Crashed > 0 || !v.Gate.Userspace:
 		failed.Note = number(v.Crashed) + " crashed"
+	case v.Updates.Hosts == v.failedHosts() && v.Updates.recovered():
+		failed.Note = humanize.Plural(v.Updates.Hosts, "host", "hosts") + ", healthy again"
 	}
 	all = append(all, failed)
 	switch {
@@ -264,20 +315,13 @@ func (v rolloutView) Limits() (out []string) {
 	return out
 }
 
-// waveState returns the state of a wave in the words of "afloat rollout status".
-func waveState(w api.Wave) string {
-	if reason.Code(w.Code) == reason.WaveEmpty {
-		return "skipped"
-	}
-	labels := map[api.WaveState]string{api.WaveOver: "passed", api.WaveOpen: "in progress", api.WaveCanceled: "canceled"}
-	return cmp.Or(labels[w.State], string(w.State))
-}
-
 // Badge summarizes the faults of hosts that have had the change.
 func (g gateView) Badge() badge {
 	switch {
 	case len(g.Events) > 0:
 		return badge{toneBad, count(len(g.Events), "host fault")}
+	case g.Failed > 0:
+		return badge{toneBad, count(g.Failed, "host") + " failed"}
 	case g.Exposed == 0:
 		return badge{toneNeutral, "No data yet"}
 	case g.Userspace:

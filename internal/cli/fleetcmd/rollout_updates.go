@@ -1,0 +1,129 @@
+package fleetcmd
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/afloat-project/afloat/api"
+	"github.com/afloat-project/afloat/internal/base/humanize"
+	"github.com/afloat-project/afloat/internal/engine/state"
+	"github.com/afloat-project/afloat/internal/model/wire"
+	"github.com/afloat-project/afloat/internal/server/view"
+)
+
+// The lengths of the lists of updates without --verbose.
+const (
+	maxFailures     = 3
+	maxOtherUpdates = 5
+	maxLogLines     = 5
+)
+
+// updateLines describes each update of a rollout: a paragraph for each failure, and then a line for each other update.
+func updateLines(d api.RolloutDetail, verbose bool) []string {
+	lines, others := failureLines(d, verbose), view.OtherUpdates(d.Updates)
+	if len(others) == 0 {
+		return lines
+	}
+	shown, nameWidth, labelWidth := others, 0, 0
+	if !verbose && len(others) > maxOtherUpdates {
+		shown = others[:maxOtherUpdates-1]
+	}
+	for _, u := range shown {
+		nameWidth, labelWidth = max(nameWidth, len(view.UpdateName(u))), max(labelWidth, len(view.OutcomeLabel(u.Outcome)))
+	}
+	lines = append(lines, "")
+	for _, u := range shown {
+		line := fmt.Sprintf("%-*s  %-*s  %s", nameWidth, view.UpdateName(u), labelWidth, view.OutcomeLabel(u.Outcome), view.OutcomeDetail(u))
+		lines = append(lines, wire.Line(strings.TrimSpace(line), wire.MaxMessage))
+	}
+	if more := len(others) - len(shown); more > 0 {
+		lines = append(lines, omitted(more, "more update"))
+	}
+	return lines
+}
+
+func failureLines(d api.RolloutDetail, verbose bool) (lines []string) {
+	for i, g := range view.FailedGroups(d.ID, d.Updates) {
+		if i == maxFailures && !verbose {
+			return append(lines, "", "(more updates have failed, see --verbose)")
+		}
+		var f fields
+		if verbose && len(g.Names) > maxNames {
+			f.add("Updates", g.Names...)
+		}
+		f.add("Cause", g.Cause)
+		f.add("Proof", g.ProofText())
+		f.add("Action", g.Action)
+		f.add("Now", g.HealthText())
+		f.add("Then", g.Next)
+		log := g.Log()
+		if all := strings.Split(log.Text, "\n"); !verbose && len(all) > maxLogLines {
+			log.Title += fmt.Sprintf(" (the last %d lines, see --verbose)", maxLogLines)
+			log.Text = strings.Join(all[len(all)-maxLogLines:], "\n")
+		}
+		lines = append(lines, "", wire.Line(g.Headline(), wire.MaxMessage))
+		for _, line := range append(f.lines(), quoted(wire.Line(log.Title, wire.MaxMessage), log.Text)...) {
+			lines = append(lines, "  "+line)
+		}
+	}
+	return lines
+}
+
+// explainedByFailures reports whether the paragraphs of failed updates say all that an obstacle does.
+func explainedByFailures(o api.UpdateObstacle, updates []api.RolloutUpdate) bool {
+	unexplained := func(name string) bool {
+		return !slices.ContainsFunc(updates, func(u api.RolloutUpdate) bool { return u.Outcome == api.UpdateFailed && view.UpdateName(u) == name })
+	}
+	return len(o.Updates) > 0 && view.AboutFailure(o.Code) && !slices.ContainsFunc(o.Updates, unexplained)
+}
+
+// addHeld adds the versions that the gate holds, and the other rollouts that have them. held may be nil.
+func addHeld(f *fields, held *api.HeldChange, verbose bool) {
+	if held == nil {
+		return
+	}
+	versions := humanize.List(held.Versions, maxNames, len(held.Versions))
+	var others []string
+	for _, x := range held.Others {
+		others = append(others, x.Text)
+	}
+	if verbose {
+		versions = strings.Join(held.Versions, ", ")
+	} else {
+		others = firstOf(others, maxGroups, "more rollout")
+	}
+	f.add("Held", versions)
+	f.add("Also in", others...)
+}
+
+// pauseSteps returns the commands that keep other rollouts from spreading a held version. held may be nil.
+func pauseSteps(held *api.HeldChange) (steps []step) {
+	for i := 0; held != nil && i < len(held.Others) && len(steps) < maxWarnings; i++ {
+		if do := held.Others[i].Do; do != "" {
+			steps = append(steps, step{do, "it gives the same version to more hosts"})
+		}
+	}
+	return steps
+}
+
+// blockedSteps returns the choices for a held or paused rollout in which updates are blocked, or nil if
+// none is. A resume alone lifts no block.
+func blockedSteps(d api.RolloutDetail) []step {
+	var blocked []string
+	goesOn := false
+	for _, u := range d.Updates {
+		if u.Unblock != "" && u.Outcome == api.UpdateFailed {
+			blocked = append(blocked, view.UpdateName(u))
+		}
+		goesOn = goesOn || !slices.ContainsFunc(d.Obstacles, func(o api.UpdateObstacle) bool { return view.Blocks(o, u) })
+	}
+	if len(blocked) == 0 || view.StillBlocked(d.Obstacles) == "" {
+		return nil
+	}
+	revert, resume, unblock := "afloat rollout revert "+d.ID, "afloat rollout resume "+d.ID, state.AllowCommand(blocked...)
+	if goesOn {
+		return []step{{resume, "continue without what is blocked"}, {unblock, "first, if that is not the cause"}, {revert, "or undo all its updates"}}
+	}
+	return []step{{revert, "if the update is the cause"}, {unblock, "if it is not, allow it again"}, {resume, "and then continue"}}
+}
