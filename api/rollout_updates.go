@@ -60,6 +60,8 @@ type RolloutUpdate struct {
 	Action string `json:"action,omitempty"`
 	// Next is text that says what happens next.
 	Next string `json:"next,omitempty"`
+	// Blocked is set while a block keeps the update from the rollout's hosts. Resuming the rollout does not lift it.
+	Blocked bool `json:"blocked,omitempty"`
 	// Unblock is the command that lets hosts try the update again. It is set while the server keeps the update from hosts.
 	Unblock string `json:"unblock,omitempty"`
 }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/afloat-project/afloat/api"
 	"github.com/afloat-project/afloat/internal/base/humanize"
+	"github.com/afloat-project/afloat/internal/base/reason"
 	"github.com/afloat-project/afloat/internal/engine/state"
 	"github.com/afloat-project/afloat/internal/model/wire"
 	"github.com/afloat-project/afloat/internal/server/view"
@@ -75,7 +76,8 @@ func explainedByFailures(o api.UpdateObstacle, updates []api.RolloutUpdate) bool
 	unexplained := func(name string) bool {
 		return !slices.ContainsFunc(updates, func(u api.RolloutUpdate) bool { return u.Outcome == api.UpdateFailed && view.UpdateName(u) == name })
 	}
-	return len(o.Updates) > 0 && view.AboutFailure(o.Code) && !slices.ContainsFunc(o.Updates, unexplained)
+	failure := view.AboutFailure(o.Code) || reason.Code(o.Code) == reason.RuleHostDown
+	return failure && len(o.Updates) > 0 && !slices.ContainsFunc(o.Updates, unexplained)
 }
 
 // addHeld adds the versions that the gate holds, and the other rollouts that have them. held may be nil.
@@ -107,23 +109,30 @@ func pauseSteps(held *api.HeldChange) (steps []step) {
 	return steps
 }
 
-// blockedSteps returns the choices for a held or paused rollout in which updates are blocked, or nil if
-// none is. A resume alone lifts no block.
-func blockedSteps(d api.RolloutDetail) []step {
-	var blocked []string
-	goesOn := false
+// unblockFailed returns the command that unblocks the updates which have failed in a rollout, or "" if none is blocked.
+func unblockFailed(d api.RolloutDetail) string {
+	var names []string
 	for _, u := range d.Updates {
-		if u.Unblock != "" && u.Outcome == api.UpdateFailed {
-			blocked = append(blocked, view.UpdateName(u))
+		if u.Blocked && u.Outcome == api.UpdateFailed {
+			names = append(names, view.UpdateName(u))
 		}
-		goesOn = goesOn || !slices.ContainsFunc(d.Obstacles, func(o api.UpdateObstacle) bool { return view.Blocks(o, u) })
 	}
-	if len(blocked) == 0 || view.StillBlocked(d.Obstacles) == "" {
-		return nil
+	if len(names) == 0 {
+		return ""
 	}
-	revert, resume, unblock := "afloat rollout revert "+d.ID, "afloat rollout resume "+d.ID, state.AllowCommand(blocked...)
-	if goesOn {
-		return []step{{resume, "continue without what is blocked"}, {unblock, "first, if that is not the cause"}, {revert, "or undo all its updates"}}
+	return state.AllowCommand(names...)
+}
+
+// blockedSteps returns the choices for a held or paused rollout whose failed updates are blocked. A resume lifts no block.
+func blockedSteps(d api.RolloutDetail) []step {
+	revert, resume := "afloat rollout revert "+d.ID, "afloat rollout resume "+d.ID
+	if slices.ContainsFunc(d.Updates, func(u api.RolloutUpdate) bool { return !u.Blocked }) {
+		return []step{{resume, "continue without what is blocked"}, {unblockFailed(d), "first, if that is not the cause"}, {revert, "or undo all its updates"}}
 	}
-	return []step{{revert, "if the update is the cause"}, {unblock, "if it is not, allow it again"}, {resume, "and then continue"}}
+	return []step{{revert, "if the update is the cause"}, {unblockFailed(d), "if it is not, allow it again"}, {resume, "and then continue"}}
+}
+
+// lacksOnlyFailures reports whether hosts lack nothing of a rollout but updates that have failed or are blocked.
+func lacksOnlyFailures(d api.RolloutDetail) bool {
+	return !slices.ContainsFunc(d.Lacks, func(l api.MissingHosts) bool { return !view.AboutFailure(l.Code) })
 }

@@ -523,7 +523,7 @@ func nextSteps(d api.RolloutDetail) []step {
 		return []step{do("resume", "approve it, as another operator"), do("abort", "or cancel it")}
 	case code == reason.RuleWaveApproval:
 		return []step{do("promote", "approve the next wave"), do("revert", "or undo the change"), do("abort", "or end it and keep the change")}
-	case d.Can(api.VerbResume) && blockedSteps(d) != nil:
+	case d.Can(api.VerbResume) && unblockFailed(d) != "":
 		return blockedSteps(d)
 	case d.Can(api.VerbResume) && code == reason.Operator:
 		return []step{do("resume", "continue"), do("revert", "or undo the change"), do("abort", "or end it and keep the change")}
@@ -541,6 +541,8 @@ func nextSteps(d api.RolloutDetail) []step {
 		return []step{do("status", "check the revert again")}
 	case !d.Ended:
 		return []step{do("watch", "follow the progress")}
+	case wavesOver(d.Rollout) && unblockFailed(d) != "" && lacksOnlyFailures(d): // a new rollout would leave it out too
+		return []step{do("evidence", "see the failure of each host"), {unblockFailed(d), "if the update is not the cause"}}
 	case len(d.Obstacles) > 0 && len(d.Acts) > 0 && wavesOver(d.Rollout):
 		return []step{do("evidence", "see why updates did not go in"), {"afloat updates --by host", "see what each host lacks"}}
 	case d.Coverage != nil && len(d.Coverage.Lacks) > 0, d.State == api.RolloutIncomplete && d.Result == nil:

@@ -56,7 +56,7 @@ func heldVersions(s *state.State, r *rollout.Rollout) state.Versions {
 	}
 	var suspects []packages.Release
 	for _, f := range r.Findings {
-		if f.Accuses() {
+		if failedWith(f) {
 			suspects = append(suspects, f.Releases...)
 		}
 	}

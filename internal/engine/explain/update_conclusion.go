@@ -45,7 +45,7 @@ func (c conclusion) outcome(release packages.Release, installed int, failed *fai
 	var next []string
 	if blocked {
 		u.Code, u.Cause, u.Unblock = reason.PackageBlocked, state.FirstLine(bad.Reason), state.AllowCommand(string(release))
-		next = c.afterBlock(bad)
+		u.Blocked, next = true, c.afterBlock(bad)
 	}
 	switch {
 	case failed != nil:
@@ -104,6 +104,11 @@ func (c conclusion) describeFailure(u *UpdateOutcome, f *failures, blocked bool)
 	case f.own.Count < f.all.Count:
 		next = []string{"The update is not blocked, so rollouts may install it again"}
 	}
+	for _, health := range []Health{HealthDown, HealthUndoFailed} {
+		if hosts := f.health[health]; hosts != nil {
+			next = append(next, fmt.Sprintf("afloat cannot repair %s, so that is up to you", hosts))
+		}
+	}
 	if f.own.Count > 0 {
 		next = append(next, fmt.Sprintf(`To try it again on %s, run "%s" there`, f.own, eligible.UnblockOnHost(u.Release)))
 	}
@@ -141,12 +146,9 @@ func (c conclusion) afterBlock(bad state.Bad) []string {
 	if bad.Hosts != "" {
 		blocked += " on hosts with " + bad.Hosts
 	}
-	var next []string
-	switch {
-	case bad.Ruling.Retries():
+	next := []string{blocked + " until a newer version appears, or you unblock it"}
+	if bad.Ruling.Retries() {
 		next = []string{blocked + " for now", c.retry()}
-	default:
-		next = []string{blocked + " until a newer version appears, or you unblock it"}
 	}
 	if bad.Ruling != nil && !bad.Ruling.BindsAll() {
 		next = append(next, "There is an exception: "+bad.Ruling.Exception())

@@ -44,6 +44,12 @@ func (g *SomeHosts) add(name string) {
 	}
 }
 
+// failedWith reports whether a host has failed with the updates of a finding. That includes a host which no undo
+// has repaired, although it proves nothing against them.
+func failedWith(f rollout.Finding) bool {
+	return f.Accuses() || f.Code == reason.RuleHostDown || f.Code == reason.RevertFailed
+}
+
 // hostFailure is what is known about one update that has failed on one host.
 type hostFailure struct {
 	code            reason.Code
@@ -163,7 +169,7 @@ func (x *Outcomes) addFailures(v *inventory.Inventory, r *rollout.Rollout, id fl
 		}
 		health := healthOf(r, id, h, seen, f, has, now)
 		all.add(name, f, health)
-		if !has && !f.own && health != HealthUndoFailed {
+		if !has && !f.own && f.code != reason.RevertFailed && health != HealthUndoFailed {
 			all.undone.add(name)
 			all.keptOthers = all.keptOthers || len(kept) > 0
 		}
@@ -209,10 +215,10 @@ func healthOf(r *rollout.Rollout, id fleet.HostID, h *state.Host, seen *inventor
 	switch {
 	case hasUpdate && undoing:
 		return HealthUndoing
-	case seen.Report.Down.Symptom != "" || eligible.StillDown(seen, h):
-		return HealthDown
 	case h != nil && h.FailedRevert != nil && h.FailedRevert.Rollout == r.ID:
 		return HealthUndoFailed
+	case seen.Report.Down.Symptom != "" || eligible.StillDown(seen, h):
+		return HealthDown
 	case hasUpdate || f.untested:
 		return HealthFailing
 	}

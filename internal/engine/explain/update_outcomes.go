@@ -43,6 +43,7 @@ type UpdateOutcome struct {
 	Verdict                  verdict.Verdict
 	UnitLog, Output, LogHost string
 	Action, Next, Unblock    string
+	Blocked                  bool
 }
 
 // HealthGroup is the failed hosts that are in one state now.
@@ -98,7 +99,7 @@ func (x *Outcomes) Add(s *state.State, v *inventory.Inventory, hosts []fleet.Hos
 	if x.findings == nil {
 		x.releases, x.findings = r.Releases(), map[fleet.HostID][]rollout.Finding{}
 		for _, f := range r.Findings {
-			if f.Accuses() {
+			if failedWith(f) {
 				x.findings[f.Host] = append(x.findings[f.Host], f)
 			}
 		}
@@ -181,7 +182,7 @@ func (x *Outcomes) Report(s *state.State, v *inventory.Inventory, now time.Time)
 func leftOutIn(s *state.State, v *inventory.Inventory, r *rollout.Rollout) map[packages.Release]Obstacle {
 	all := map[packages.Release]Obstacle{}
 	for _, o := range obstaclesOf(s, v, r) {
-		if len(o.Hosts) == 0 || o.Code == reason.RuleUpdateSymptom || (rollout.Finding{Code: o.Code}).Accuses() {
+		if len(o.Hosts) == 0 || o.Code == reason.RuleUpdateSymptom || failedWith(rollout.Finding{Code: o.Code}) {
 			continue
 		}
 		for _, release := range o.Updates {
@@ -196,7 +197,8 @@ func FailedIn(s *state.State, id fleet.HostID) (ids []string) {
 	h := s.Host(id)
 	for _, r := range slices.Backward(s.Rollouts()) {
 		rejected := slices.ContainsFunc(h.Rejected, func(no state.Rejection) bool { return no.Rollout == r.ID })
-		if rejected || h.Trouble.Accuses(r.ID) {
+		broken := h.DownAt != 0 && r.Broke(id)
+		if rejected || broken || h.Trouble.Accuses(r.ID) {
 			ids = append(ids, r.ID)
 		}
 	}
@@ -206,7 +208,7 @@ func FailedIn(s *state.State, id fleet.HostID) (ids []string) {
 // SourceFailedIn returns the rollouts in which an update of a source package has failed, the newest first.
 func SourceFailedIn(s *state.State, source string) (ids []string) {
 	names := func(f rollout.Finding) bool {
-		return f.Accuses() && slices.ContainsFunc(f.Releases, func(x packages.Release) bool { return x.Source() == source })
+		return failedWith(f) && slices.ContainsFunc(f.Releases, func(x packages.Release) bool { return x.Source() == source })
 	}
 	for _, r := range slices.Backward(s.Rollouts()) {
 		if slices.ContainsFunc(r.Findings, names) {

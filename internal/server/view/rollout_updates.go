@@ -22,7 +22,8 @@ func RolloutUpdates(report explain.UpdateReport) []api.RolloutUpdate {
 		})
 		return api.RolloutUpdate{Package: u.Release.Source(), Version: u.Release.Version(), Outcome: api.UpdateOutcome(u.Outcome), Installed: u.Installed,
 			Failed: api.HostSample(u.Failed), OwnBlocks: api.HostSample(u.OwnBlocks), Health: health, Code: string(u.Code), Cause: u.Cause,
-			Verdict: string(u.Verdict), Proof: u.Proof, UnitLog: u.UnitLog, Output: u.Output, LogHost: u.LogHost, Action: u.Action, Next: u.Next, Unblock: u.Unblock}
+			Verdict: string(u.Verdict), Proof: u.Proof, UnitLog: u.UnitLog, Output: u.Output, LogHost: u.LogHost, Action: u.Action, Next: u.Next,
+			Blocked: u.Blocked, Unblock: u.Unblock}
 	})
 }
 
@@ -168,11 +169,6 @@ func OutcomeCounts(all []api.RolloutUpdate) string {
 func AboutFailure(code string) bool {
 	c := reason.Code(code)
 	return c == reason.PackageBlocked || c == reason.RuleUpdateSymptom || needs.KindOf(c) == needs.Failed
-}
-
-// Blocks reports whether an obstacle is the block of an update.
-func Blocks(o api.UpdateObstacle, u api.RolloutUpdate) bool {
-	return reason.Code(o.Code) == reason.PackageBlocked && slices.Contains(o.Updates, UpdateName(u))
 }
 
 // StillBlocked returns the warning that a resume does not lift the blocks of a rollout's updates, or "".
