@@ -30,7 +30,7 @@ func explainsTheCaughtUpdate(b *tab, demo *server) {
 		}
 	}
 	b.inspect("caught-update")
-	b.picture("caught-update", 800)
+	b.picture("caught-update", 750)
 
 	b.follow("#rollout-head", "Resume")
 	b.sees("main", "stays blocked")

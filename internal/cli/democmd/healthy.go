@@ -123,7 +123,7 @@ func healthyEvents(now time.Time) []event {
 
 // brokerLog is made up, like the fault that it describes.
 const brokerLog = `Starting rabbitmq-server.service - RabbitMQ Messaging Server...
-BOOT FAILED: unknown setting "queue_index_embed_msgs_below" in /etc/rabbitmq/rabbitmq.conf, line 12
+BOOT FAILED: unknown setting "queue_index_limit" in /etc/rabbitmq/rabbitmq.conf
 rabbitmq-server.service: Main process exited, code=exited, status=1/FAILURE`
 
 // breakFirstRelease makes the service of a Debian package fail with its first update, and write a log.

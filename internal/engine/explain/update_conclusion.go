@@ -113,7 +113,7 @@ func (c conclusion) describeFailure(u *UpdateOutcome, f *failures, blocked bool)
 		next = append(next, fmt.Sprintf(`To try it again on %s, run "%s" there`, f.own, eligible.UnblockOnHost(u.Release)))
 	}
 	if f.newer != "" {
-		next = append(next, "A newer version is available: "+f.newer)
+		next = append(next, "A newer version is already available: "+f.newer)
 	}
 	return next
 }

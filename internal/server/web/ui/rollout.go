@@ -171,7 +171,7 @@ func (v rolloutView) Notice() badge {
 	case v.State == api.RolloutHeld || v.Late != "":
 		return badge{toneWarn, "Held by the gate"}
 	case v.State == api.RolloutPaused && v.Rule != "" && reason.Code(v.Code) != reason.RuleSecondPerson:
-		return badge{toneWarn, "Paused by the gate"}
+		return badge{toneWarn, "Held by the gate"}
 	case v.State == api.RolloutRunning:
 		return badge{toneWarn, "Waiting"}
 	}

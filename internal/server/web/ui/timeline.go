@@ -153,7 +153,7 @@ var auditTitles = map[string]string{
 	"host.refresh": "Refresh of package lists requested",
 	"host.renew":   "Credentials renewed", "host.lock": "Reboot slot taken", "host.unlock": "Reboot slot returned", "host.release": "Released from quarantine",
 	"host.failed": "Change failed", "host.reverting": "Revert started", "host.reverted": "Change reverted", "host.adopted": "Live patch adopted", "host.remove": "Removed while offline", "host.departed": "Replaced in its wave",
-	"host.replace": "Replacement requested",
+	"host.replace": "Replacement requested", "update.left-out": "Update left out",
 }
 
 func auditEvent(x auditEntry) timelineEvent {
