@@ -25,6 +25,8 @@ type Evidence struct {
 	Compared gate.Compared `json:"compared,omitzero"`
 	// Hold is the text of the rollout's hold, or "". Not every stop rule is among the findings.
 	Hold string `json:"hold,omitempty"`
+	// Held is nil unless the gate holds a version. EvidenceOf leaves it out: it takes a pass over the hosts.
+	Held *HeldChange `json:"held,omitempty"`
 	// Undo is that of Status.
 	Undo *tally.Undo `json:"undo,omitempty"`
 	// Userspace is that of the target.

@@ -15,20 +15,28 @@ import (
 )
 
 // Hold is the versions that the gate holds in a rollout, and the other rollouts that have them.
-// Call Add for each part of the hosts, and then Others.
+// Call Add for each part of the hosts, and then Change.
 type Hold struct {
-	// Versions are for people, and sorted.
-	Versions []string
-
+	versions  []string
 	id        string
 	elsewhere *Leftovers
 }
 
-// OtherRollout is a rollout that has a held version.
+// HeldChange is the result of a Hold. Its fields are those of api.HeldChange.
+type HeldChange struct {
+	Versions []string       `json:"versions"`
+	Others   []OtherRollout `json:"others,omitempty"`
+}
+
+// OtherRollout is a rollout that has a held version. Its fields are those of api.OtherRollout.
 type OtherRollout struct {
-	Leftover
-	// GoesOn is set if it is still starting hosts that get the version.
-	GoesOn bool
+	ID       string    `json:"id"`
+	Name     string    `json:"name"`
+	Versions []string  `json:"versions"`
+	Hosts    SomeHosts `json:"hosts"`
+	Waiting  int       `json:"waiting"`
+	Text     string    `json:"text"`
+	Do       string    `json:"do,omitempty"`
 }
 
 // HoldOf returns the hold of a rollout. It returns nil if the gate doubts no version of it, as
@@ -42,7 +50,7 @@ func HoldOf(s *state.State, v *inventory.Inventory, id string) *Hold {
 	if set.Empty() {
 		return nil
 	}
-	return &Hold{Versions: VersionNames(v, set), id: id, elsewhere: PreviewLeftovers(set)}
+	return &Hold{versions: VersionNames(v, set), id: id, elsewhere: PreviewLeftovers(set)}
 }
 
 // heldVersions returns the updates that hosts have failed with, or else all that a revert would block.
@@ -76,31 +84,36 @@ func (h *Hold) Add(s *state.State, v *inventory.Inventory, hosts []fleet.HostID,
 	h.elsewhere.Add(s, v, hosts, now)
 }
 
-// Others returns the other rollouts, those that go on first.
-func (h *Hold) Others(s *state.State) []OtherRollout {
+// Change returns the held versions with the other rollouts that shown accepts. Those that are still starting hosts come first.
+func (h *Hold) Change(s *state.State, shown func(*rollout.Rollout) bool) *HeldChange {
 	var goOn, rest []OtherRollout
 	for _, x := range h.elsewhere.List() {
-		switch r := s.Rollout(x.From); {
-		case r == nil || r.ID == h.id:
-		case x.Waiting > 0 && !r.Stopped():
-			goOn = append(goOn, OtherRollout{x, true})
-		default:
-			rest = append(rest, OtherRollout{x, false})
+		r := s.Rollout(x.From)
+		if r == nil || r.ID == h.id || !shown(r) {
+			continue
+		}
+		goesOn := x.Waiting > 0 && !r.Stopped()
+		other := OtherRollout{ID: r.ID, Name: x.Name, Versions: x.Versions, Hosts: SomeHosts{x.Keep, x.Names}, Waiting: x.Waiting, Text: spreadText(x, goesOn)}
+		if goesOn {
+			other.Do = "afloat rollout pause " + r.ID
+			goOn = append(goOn, other)
+		} else {
+			rest = append(rest, other)
 		}
 	}
-	return append(goOn, rest...)
+	return &HeldChange{h.versions, append(goOn, rest...)}
 }
 
-// Text says how far the rollout has got with the version.
-func (x OtherRollout) Text() string {
+// spreadText says how far another rollout has got with a held version.
+func spreadText(x Leftover, goesOn bool) string {
 	who, versions := fmt.Sprintf("rollout %s (%s)", x.From, x.Name), humanize.List(x.Versions, 3, len(x.Versions))
 	gave := fmt.Sprintf("%s has given %s to %s (%s)", who, versions, fleet.Count(x.Keep), humanize.List(x.Names, 3, x.Keep))
 	switch {
-	case x.Keep == 0 && x.GoesOn:
+	case x.Keep == 0 && goesOn:
 		return fmt.Sprintf("%s is about to give %s to %s", who, versions, fleet.Count(x.Waiting))
 	case x.Keep == 0:
 		return fmt.Sprintf("%s gives %s to %s once it continues", who, versions, fleet.Count(x.Waiting))
-	case x.GoesOn:
+	case goesOn:
 		return fmt.Sprintf("%s, and goes on to %s more", gave, humanize.Thousands(x.Waiting))
 	case x.Waiting > 0:
 		return fmt.Sprintf("%s, and %s more follow once it continues", gave, humanize.Thousands(x.Waiting))

@@ -31,8 +31,8 @@ var worstFirst = []Health{HealthDown, HealthUndoFailed, HealthFailing, HealthUnd
 
 // SomeHosts counts hosts, and names the first few in alphabetical order.
 type SomeHosts struct {
-	Count int
-	Names []string
+	Count int      `json:"count"`
+	Names []string `json:"names,omitempty"`
 }
 
 func (g *SomeHosts) add(name string) {

@@ -10,6 +10,7 @@ import (
 	"github.com/afloat-project/afloat/internal/base/humanize"
 	"github.com/afloat-project/afloat/internal/engine/explain"
 	"github.com/afloat-project/afloat/internal/engine/inventory"
+	"github.com/afloat-project/afloat/internal/engine/rollout"
 	"github.com/afloat-project/afloat/internal/engine/state"
 	"github.com/afloat-project/afloat/internal/model/fleet"
 	"github.com/afloat-project/afloat/internal/server/loop"
@@ -69,9 +70,9 @@ func (s *Service) FailuresOfPackage(ctx context.Context, source string) ([]view.
 	return view.FailedGroups(ids[0], own), err
 }
 
-// HeldChange returns the versions that the gate holds in a rollout, with the other rollouts in the
+// heldChange returns the versions that the gate holds in a rollout, with the other rollouts in the
 // context's scope that have them. It returns nil if the gate holds none.
-func (s *Service) HeldChange(ctx context.Context, id string) (*api.HeldChange, error) {
+func (s *Service) heldChange(ctx context.Context, id string) (*explain.HeldChange, error) {
 	var hold *explain.Hold
 	err := s.loop.Inspect(ctx, func(st *state.State, v *inventory.Inventory, _ time.Time) { hold = explain.HoldOf(st, v, id) })
 	if err != nil || hold == nil {
@@ -80,19 +81,18 @@ func (s *Service) HeldChange(ctx context.Context, id string) (*api.HeldChange, e
 	if err := s.loop.InspectHosts(ctx, hold.Add); err != nil {
 		return nil, err
 	}
-	return loop.Look(ctx, s.loop, func(f *loop.Fleet) (*api.HeldChange, error) {
-		others := slices.DeleteFunc(hold.Others(f.State), func(x explain.OtherRollout) bool { return rolloutIn(f, scope.Of(ctx), x.From) == nil })
-		return view.HeldChange(hold.Versions, others), nil
+	return loop.Look(ctx, s.loop, func(f *loop.Fleet) (*explain.HeldChange, error) {
+		return hold.Change(f.State, func(r *rollout.Rollout) bool { return scope.Of(ctx).Covers(r.Policy.Select) }), nil
 	})
 }
 
-// HeldChangeOf is HeldChange for a status, which stays readable if the search fails.
+// HeldChangeOf is heldChange for a status, which stays readable if the search fails.
 func (s *Service) HeldChangeOf(ctx context.Context, st *explain.Status) (*api.HeldChange, error) {
 	if !st.Held || st.Fault != "" {
 		return nil, nil
 	}
-	held, err := s.HeldChange(ctx, st.ID)
-	return held, NoteFault(ctx, st, err)
+	held, err := s.heldChange(ctx, st.ID)
+	return view.HeldChange(held), NoteFault(ctx, st, err)
 }
 
 // nameOtherRollouts adds to the alert of each held rollout which others have its versions. It gives no
@@ -103,7 +103,7 @@ func (s *Service) nameOtherRollouts(ctx context.Context, alerts []api.Alert) err
 		if a.Held == nil || a.Held.Fault != "" {
 			continue
 		}
-		held, err := s.HeldChange(ctx, a.Rollout)
+		held, err := s.heldChange(ctx, a.Rollout)
 		if err != nil {
 			return err
 		}

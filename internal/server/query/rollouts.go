@@ -161,13 +161,17 @@ func NoteFault(ctx context.Context, st *explain.Status, err error) error {
 
 // Evidence is what the gate's verdict on a rollout rests on.
 func (s *Service) Evidence(ctx context.Context, id string) (explain.Evidence, error) {
-	return loop.Look(ctx, s.loop.WithIndex(only(id)), func(f *loop.Fleet) (explain.Evidence, error) {
+	e, err := loop.Look(ctx, s.loop.WithIndex(only(id)), func(f *loop.Fleet) (explain.Evidence, error) {
 		e, ok := explain.EvidenceOf(f.State, f.Index, id, s.clock.Now())
 		if !ok || rolloutIn(f, scope.Of(ctx), id) == nil {
 			return explain.Evidence{}, refusal.New(reason.NotFound, "run \"afloat rollout list\"; for a retired rollout, \"afloat audit\" lists the crashes", "rollout %q not found, or no longer monitored", id)
 		}
 		return e, nil
 	})
+	if err == nil {
+		e.Held, err = s.heldChange(ctx, id)
+	}
+	return e, err
 }
 
 // roster returns the hosts of a rollout. Its Rollout is nil for an unknown ID.

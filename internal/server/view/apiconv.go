@@ -118,7 +118,7 @@ func Evidence(e explain.Evidence) api.Evidence {
 	return api.Evidence{
 		Gate:    api.Verdict{Level: api.VerdictLevel(e.Gate.Level), Findings: findings, E: e.Gate.E},
 		Levels:  api.Thresholds{Hold: e.Levels.Hold, Revert: e.Levels.Revert, Hosts: e.Levels.Hosts, Aim: api.Sensitivity(e.Levels.Aim)},
-		Summary: e.Summary, Compared: api.Compared(e.Compared), Hold: e.Hold, Userspace: e.Userspace, Undo: (*api.RolloutUndo)(e.Undo),
+		Summary: e.Summary, Compared: api.Compared(e.Compared), Hold: e.Hold, Held: HeldChange(e.Held), Userspace: e.Userspace, Undo: (*api.RolloutUndo)(e.Undo),
 		Exposed: e.Exposed, Hours: e.Hours, Updates: each(e.Updates, updateFailure), Crashed: e.Crashed, CrashedSince: e.CrashedSince,
 		Events: each(e.Events, func(x explain.Event) api.CrashEvent {
 			return api.CrashEvent{At: x.At, Host: string(x.Host), Name: x.Name, Kind: api.CrashKind(x.Kind), After: x.After,

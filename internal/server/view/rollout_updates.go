@@ -27,14 +27,13 @@ func RolloutUpdates(report explain.UpdateReport) []api.RolloutUpdate {
 	})
 }
 
-// HeldChange converts the versions of a hold, and the other rollouts that have them.
-func HeldChange(versions []string, others []explain.OtherRollout) *api.HeldChange {
-	return &api.HeldChange{Versions: versions, Others: each(others, func(x explain.OtherRollout) api.OtherRollout {
-		out := api.OtherRollout{ID: x.From, Name: x.Name, Versions: x.Versions, Hosts: api.HostSample{Count: x.Keep, Names: x.Names}, Waiting: x.Waiting, Text: x.Text()}
-		if x.GoesOn {
-			out.Do = "afloat rollout pause " + x.From
-		}
-		return out
+// HeldChange converts the versions of a hold, and the other rollouts that have them. held may be nil.
+func HeldChange(held *explain.HeldChange) *api.HeldChange {
+	if held == nil {
+		return nil
+	}
+	return &api.HeldChange{Versions: held.Versions, Others: each(held.Others, func(x explain.OtherRollout) api.OtherRollout {
+		return api.OtherRollout{ID: x.ID, Name: x.Name, Versions: x.Versions, Hosts: api.HostSample(x.Hosts), Waiting: x.Waiting, Text: x.Text, Do: x.Do}
 	})}
 }
 

@@ -129,11 +129,7 @@ func (o *API) evidence(r *http.Request, _ audit.Actor) (api.Evidence, error) {
 		return api.Evidence{}, err
 	}
 	e, err := o.server.Evidence(r.Context(), id)
-	out := view.Evidence(e)
-	if err == nil {
-		out.Held, err = o.server.HeldChange(r.Context(), id)
-	}
-	return out, err
+	return view.Evidence(e), err
 }
 
 func (o *API) explain(r *http.Request, _ audit.Actor) (api.Explanation, error) {
