@@ -237,6 +237,8 @@ func (v rolloutView) Figures() []tile {
 	}
 	failed := tile{Label: "Failed", Value: number(v.failedHosts()), Tone: toneIf(v.failedHosts()+v.Crashed > 0, toneBad)}
 	switch {
+	case v.Crashed > 0 && v.failedHosts() == 0:
+		failed.Label, failed.Value = "Crashed", number(v.Crashed)
 	case v.Crashed > 0 || !v.Gate.Userspace:
 		failed.Note = number(v.Crashed) + " crashed"
 	case v.Updates.Hosts == v.failedHosts() && v.Updates.recovered():

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/afloat-project/afloat/api"
 	"github.com/afloat-project/afloat/internal/base/reason"
 	"github.com/afloat-project/afloat/internal/engine/state"
 	"github.com/afloat-project/afloat/internal/model/audit"
@@ -82,4 +83,11 @@ func TestPagesShowAHostsOwnBlock(t *testing.T) {
 	operator.lacks("/", "name=web-1") // the guide's preview would be refused
 	operator.get("/hosts/web-1", "afloat-agent unblock shop")
 	operator.lacks("/hosts/web-1", "Release on the host")
+}
+
+func TestACrashIsNotShownAsNoFailure(t *testing.T) {
+	got := rolloutView{Rollout: api.Rollout{State: api.RolloutHeld, Hosts: 18, Crashed: 1}}.Figures()[2]
+	if got.Label != "Crashed" || got.Value != "1" {
+		t.Errorf("got %+v", got)
+	}
 }
