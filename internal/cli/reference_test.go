@@ -191,7 +191,7 @@ func TestAtNight(t *testing.T) {
 			t.Errorf("the script does not run %q", m[1])
 		}
 	}
-	if n != 14 {
-		t.Errorf("%d questions, want 14", n)
+	if n != 18 {
+		t.Errorf("%d questions, want 18", n)
 	}
 }

@@ -30,6 +30,12 @@ func explainsTheCaughtUpdate(b *tab, demo *server) {
 		}
 	}
 	b.inspect("caught-update")
+	for _, link := range [][2]string{{"#host-table", "queue-"}, {"#needs", "rabbitmq-server"}} {
+		b.follow(link[0], link[1])
+		b.sees("#failed-updates pre", "BOOT FAILED")
+		b.inspect("caught-update-" + strings.Trim(link[1], "-"))
+	}
+	b.follow("#failed-updates", id)
 	b.picture("caught-update", 750)
 
 	b.follow("#rollout-head", "Resume")

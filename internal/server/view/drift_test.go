@@ -181,6 +181,8 @@ func TestEnumerationsMatch(t *testing.T) {
 		"CrashKind":      constants(t, "model/wire")["CrashKind"],
 		"HistoryKind":    constants(t, "model/wire")["ItemKind"],
 		"HistoryOutcome": constants(t, "model/wire")["ChangeOutcome"],
+		"HostHealth":     constants(t, "engine/explain")["Health"],
+		"UpdateOutcome":  constants(t, "engine/explain")["Outcome"],
 		"HostPhase":      constants(t, "engine/rollout")["HostPhase"],
 		"Mode":           constants(t, "model/fleet")["Mode"],
 		"Outcome":        constants(t, "model/audit")["Outcome"],

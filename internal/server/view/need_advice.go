@@ -25,11 +25,7 @@ func NeedAdvice(n api.Need) string {
 	}
 	for _, e := range reason.All() {
 		if string(e.Code) == n.Code && e.Action != "None." && !strings.Contains(e.Action, explain) {
-			action := e.Action
-			if n.Rollout == "" { // the host has failed by itself
-				action = strings.ReplaceAll(action, "afloat rollout evidence ROLLOUT", "afloat host history HOST")
-			}
-			return strings.NewReplacer("`", `"`, "HOST", host, "UNIT", path.Base(n.Subject), "ROLLOUT", n.Rollout).Replace(action)
+			return strings.NewReplacer("`", `"`, "HOST", host, "UNIT", path.Base(n.Subject), "ROLLOUT", n.Rollout).Replace(e.Action)
 		}
 	}
 	return ""

@@ -35,6 +35,7 @@ type fixView struct {
 	Pager    pager
 	Blocks   []api.Block
 	Rollouts []api.Rollout
+	Failures []view.UpdateGroup
 	// Installed is nil unless the subject may be a package.
 	Installed *installedView
 	// Exposed counts the hosts that are exposed to the CVE, and Unknown those that afloat cannot see into.
@@ -242,6 +243,11 @@ func (p *Pages) addActivity(r *http.Request, v *fixView) error {
 	blocks, err := p.blocksOf(r, names...)
 	if err != nil {
 		return err
+	}
+	if v.Lacked() || len(blocks) > 0 { // otherwise a failure is history
+		if v.Failures, err = p.server.FailuresOfPackage(r.Context(), v.Subject); err != nil {
+			return err
+		}
 	}
 	v.Blocks, v.Known = first(blocks, fixRows), v.Known || len(blocks) > 0
 	if len(blocks)+len(started) == 0 {

@@ -23,6 +23,7 @@ type hostView struct {
 	CVECount  int
 	CVEsKnown bool
 	// PackageCVEs are the most urgent of those outside the kernel's data.
+	Failures    []view.UpdateGroup
 	PackageCVEs []api.PackageCVE
 	Timeline    []timelineEvent
 }
@@ -55,6 +56,9 @@ func (p *Pages) hostPage(r *http.Request, who audit.Actor) (any, error) {
 	}
 	v := hostView{Explanation: e, Row: list.Find(e.Host.ID)}
 	v.Notices, v.Remarks = hostNotices(e)
+	if v.Failures, err = p.server.FailuresOnHost(r.Context(), fleet.HostID(e.Host.ID)); err != nil {
+		return nil, err
+	}
 	if v.Row != nil {
 		packages := list.Packages(v.Row)
 		v.PackageCVEs = first(list.PackageCVEs(v.Row), hostListRows)
@@ -128,8 +132,13 @@ func (v hostView) Quarantined() bool {
 // Retryable reports whether a release would make the host try a failed update again.
 func (v hostView) Retryable() bool {
 	return slices.ContainsFunc(v.Needs, func(n api.Need) bool {
-		return slices.Contains([]reason.Code{reason.HostSetAside, reason.ConfigTestFailed, reason.PackageUnhealthy, reason.PackageInstallFailed, reason.Quarantined, reason.RevertFailed}, reason.Code(n.Code))
+		return !view.FailedWithoutServer(n) && slices.Contains([]reason.Code{reason.HostSetAside, reason.ConfigTestFailed, reason.PackageUnhealthy, reason.PackageInstallFailed, reason.Quarantined, reason.RevertFailed}, reason.Code(n.Code))
 	})
+}
+
+// FailedInRollout reports whether an update has failed on the host in its current rollout.
+func (v hostView) FailedInRollout() bool {
+	return slices.ContainsFunc(v.Failures, func(g view.UpdateGroup) bool { return g.Rollout == v.Rollout })
 }
 
 // FirstNeeds returns the needs that the page lists.

@@ -67,6 +67,8 @@ func TestPageExplainsOneBadUpdateAmongMany(t *testing.T) {
 	}
 	g.signIn(httpapi.Viewer, "").lacks("/rollouts/r1", "/unblock")
 	operator.lacks("/hosts/web-1", "Done")
+	operator.get("/hosts/web-1", "Failed updates", "<blink>bind: address in use")
+	operator.get("/fixes/shop", "Failed updates", "<blink>bind: address in use")
 }
 
 func TestPagesShowAHostsOwnBlock(t *testing.T) {
@@ -82,7 +84,7 @@ func TestPagesShowAHostsOwnBlock(t *testing.T) {
 	g.settle()
 	operator.lacks("/", "name=web-1") // the guide's preview would be refused
 	operator.get("/hosts/web-1", "afloat-agent unblock shop")
-	operator.lacks("/hosts/web-1", "Release on the host")
+	operator.lacks("/hosts/web-1", "Release")
 }
 
 func TestACrashIsNotShownAsNoFailure(t *testing.T) {
