@@ -25,6 +25,7 @@ func Offers() map[string]offer {
 		"ACCEPTANCE": known((*api.Client).Acceptances, func(a api.Acceptance) string { return cobra.CompletionWithDesc(a.ID, a.Subject) }),
 		"APPROVAL":   known((*api.Client).Approvals, func(a api.Approval) string { return cobra.CompletionWithDesc(a.ID, a.Change) }),
 		"SUBJECT":    known(allNeeds, func(n api.Need) string { return n.Subject }),
+		"PACKAGE":    known(pendingPackages, func(name string) string { return name }),
 		"BLOCK":      known((*api.Client).Blocks, func(b api.Block) string { return b.Name }),
 		"SHARD":      shardNames,
 		"HOST":       known(allHosts, func(h api.Host) string { return h.Name }),
@@ -43,6 +44,15 @@ func allHosts(c *api.Client, ctx context.Context) ([]api.Host, error) { return c
 func allNeeds(c *api.Client, ctx context.Context) ([]api.Need, error) {
 	r, err := c.Needs(ctx, api.NeedQuery{})
 	return slices.CompactFunc(r.Needs, func(a, b api.Need) bool { return a.Subject == b.Subject }), err
+}
+
+func pendingPackages(c *api.Client, ctx context.Context) (names []string, _ error) {
+	r, err := c.Updates(ctx, api.UpdateQuery{})
+	for _, p := range r.Packages {
+		names = append(names, p.Name)
+	}
+	slices.Sort(names)
+	return slices.Compact(names), err
 }
 
 func bundleName(b api.Bundle) string {
