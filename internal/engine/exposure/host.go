@@ -123,9 +123,10 @@ func (h *Host) carry(f Fix, o *Observed) {
 	case !installed && o.SameLists:
 	case f.InKernel:
 		f.State = RebootPending
-		if f.Runs == h.Kernel {
+		switch f.Runs {
+		case h.Kernel:
 			h.Fixes = append(h.Fixes, f)
-		} else if f.Runs == h.priorKernel {
+		case h.priorKernel:
 			h.dormant = append(h.dormant, f)
 		}
 	default:

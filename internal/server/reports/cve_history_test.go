@@ -106,7 +106,10 @@ func TestHistoryHasOnlyTheCallersHosts(t *testing.T) {
 		t.Fatal(err)
 	}
 	var names []string
-	for r := range records {
+	for r, err := range records {
+		if err != nil {
+			t.Fatal(err)
+		}
 		names = append(names, r.Host)
 	}
 	if !slices.Equal(names, []string{"ours"}) {
