@@ -24,6 +24,7 @@ type hostArguments struct {
 
 var takesHosts = map[string]hostArguments{
 	"afloat cve explain":  {own: 1, example: "CVE-2026-46333 web-1"},
+	"afloat cve export":   {example: "web-1"},
 	"afloat cve exposure": {own: 1, example: "CVE-2026-46333 web-1"},
 	"afloat cve fix":      {example: "CVE-2026-46333 web-1 --key publisher -o fix.afloat", isOwn: isAdvisory},
 	"afloat cve list":     {example: "web-1"},
@@ -31,6 +32,7 @@ var takesHosts = map[string]hostArguments{
 	"afloat fix":          {own: 1, example: "openssl web-1 web-2"},
 	"afloat host list":    {example: "web-1 web-2"},
 	"afloat host mode":    {own: 1, example: "act web-1"},
+	"afloat installed":    {own: 1, example: "openssl web-1"},
 	"afloat need accept":  {own: 1, example: `openssl web-1 --reason "not reachable" --until 30d`},
 	"afloat need list":    {own: 1, example: "openssl web-1"},
 	"afloat report":       {example: "web-1"},

@@ -14,7 +14,7 @@ import (
 // helpVerbs are the words that a command's Short may start with. Add verbs as needed.
 var helpVerbs = strings.Fields(`Abort Accept Add Allow Apply Approve Back Block Build Check Compare Confirm Create Delete Download End Enrol
 	Enroll Explain Export Fetch Find Fix Follow Forecast Free Import Inject Install Join Keep Lift List Manage Move Patch Pause Preview Print
-	Record Rehearse Release Remove Restore Resume Revert Revoke Roll Run Send Set Show Sign Simulate Start Stop Store
+	Reboot Record Rehearse Release Remove Restore Resume Revert Revoke Roll Run Send Set Show Sign Simulate Skip Start Stop Store
 	Swap Test Unblock Undo Upload Validate Verify Watch Withdraw Write`)
 
 func helpProblems(cmd *cobra.Command) (problems []string) {

@@ -95,7 +95,7 @@ func explanation(e api.Explanation, now time.Time) string {
 	if p := e.Host.Pause; p != nil {
 		f.add("Paused", fmt.Sprintf("until %s, by %s: %s", humanize.Time(p.Until.Local()), p.By, p.Reason))
 	}
-	f.add("Labels", row[7])
+	f.add("Labels", row[8])
 	f.add("Facts", fleet.Labels(e.Host.Facts).String())
 	f.add("Kernel", row[1])
 	f.add("Patches", row[2])

@@ -13,7 +13,7 @@ import (
 
 // NewHostPause returns "afloat host pause".
 func NewHostPause() *cobra.Command {
-	cmd := &cobra.Command{Use: "pause HOST", Short: "Leave a host alone until a date", Args: cobra.ExactArgs(1),
+	cmd := &cobra.Command{Use: "pause HOST", Short: "Pause changes to a host until a date", Args: cobra.ExactArgs(1),
 		Long: `Leave a host alone until a date. No rollout or fix starts a change on it. A change
 that has begun is finished, and an undo or a revert still reaches the host.
 

@@ -83,7 +83,7 @@ func listHosts(cmd *cobra.Command, socket string, filter hostFilter) error {
 	if format, ok := cmdutil.ExportFormat(cmd); ok {
 		return export.Hosts(cmd.OutOrStdout(), format, hosts)
 	}
-	t := cmdutil.Table{Head: []string{"NAME", "KERNEL", "LIVE PATCHES", "MODE", "PHASE", "SEEN", "STANDING", "LABELS", "REASON", "CLAIMS", "GEN", "ID"}, Rare: []string{"CLAIMS", "GEN", "ID"}}
+	t := cmdutil.Table{Head: []string{"NAME", "KERNEL", "LIVE PATCHES", "MODE", "PHASE", "SEEN", "STANDING", "CVES", "LABELS", "REASON", "CLAIMS", "GEN", "ID"}, Rare: []string{"CLAIMS", "GEN", "ID"}}
 	for _, h := range hosts {
 		t.Add(hostRow(h, cmdutil.Now())...)
 	}
@@ -135,7 +135,7 @@ func hostRow(h api.Host, now time.Time) []string {
 			labels[k] = v
 		}
 	}
-	return []string{h.Name, kernel, live, mode, phase, seen, cmp.Or(string(h.Standing), string(h.Condition), "-"), labels.String(), reason, claims(h).String(), gen, string(h.ID)}
+	return []string{h.Name, kernel, live, mode, phase, seen, cmp.Or(string(h.Standing), string(h.Condition), "-"), view.CVECount(h.CVEs), labels.String(), reason, claims(h).String(), gen, string(h.ID)}
 }
 
 // lastSeen rounds to seconds, so that a table does not show milliseconds.

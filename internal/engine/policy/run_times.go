@@ -31,10 +31,13 @@ func (p *Policy) Runs(first time.Time) (times []time.Time) {
 	return times
 }
 
-// MovedRuns returns a warning for each freeze that moves a run after now to a time that the schedule does not have.
+// MovedRuns returns a warning for each freeze that moves a run of the next year to a time that the schedule does not have.
 func (p *Policy) MovedRuns(now time.Time) (warnings []string) {
 	var last time.Time
 	for _, f := range p.Freezes {
+		if f.From.After(now.AddDate(1, 0, 0)) {
+			continue
+		}
 		from := f.From.Add(-time.Nanosecond)
 		if from.Before(now) {
 			from = now

@@ -38,8 +38,10 @@ func (r *report) fixFilter(q api.NeedQuery) api.NeedQuery {
 			for i := range g.needs {
 				n := &g.needs[i]
 				course := entry{state: string(n.State), overdue: n.Overdue}
-				note(n.Subject, course)
-				for _, id := range n.ExploitedCVEs {
+				if n.Fix == needs.Update || !n.Exploited {
+					note(n.Subject, course)
+				}
+				for _, id := range n.CVEs() {
 					if !n.Urgent() { // the others are all in the CVE's item
 						note(id, course)
 					}

@@ -22,8 +22,8 @@ type hostView struct {
 	CVEs      []cveRow             // the most urgent
 	CVECount  int
 	CVEsKnown bool
+	Failures  []view.UpdateGroup
 	// PackageCVEs are the most urgent of those outside the kernel's data.
-	Failures    []view.UpdateGroup
 	PackageCVEs []api.PackageCVE
 	Timeline    []timelineEvent
 }
