@@ -20,7 +20,8 @@ func TestHostJobs(t *testing.T) {
 		name, page string
 		do         func(operator)
 	}{
-		{"update", "/hosts/web-7", operator.updateHost},
+		{"nothing to update", "/hosts/web-7", operator.updatePatchedHost},
+		{"update", "/hosts/cache-10", operator.updateHost},
 		{"reboot", "/hosts/web-8", operator.rebootHost},
 		{"pause", "/hosts/web-9", operator.pauseHost},
 		{"resume", "/hosts/web-9", operator.resumeHost},
@@ -36,14 +37,19 @@ func TestHostJobs(t *testing.T) {
 	}
 }
 
+func (o operator) updatePatchedHost() {
+	o.follow("#head", "Update")
+	o.sees("#effects", "Have the fix, or do not need it")
+}
+
 func (o operator) updateHost() {
 	o.follow("#head", "Update")
-	o.sees("h1", "Update web-7 now?")
+	o.sees("h1", "Update cache-10 now?")
 	o.sees("#effects", "With the safeguards of")
 	o.look("host-update")
 	o.follow("main form", "Update now")
 	o.sees("h1", "fix-security")
-	o.shows("name=web-7", "rollout", "status", "fix-security")
+	o.shows("cache-10", "rollout", "status", "--verbose", "fix-security")
 }
 
 func (o operator) rebootHost() {
@@ -53,7 +59,7 @@ func (o operator) rebootHost() {
 	}
 	o.follow("main form", "Reboot now")
 	o.sees("h1", "fix-reboot")
-	o.shows("name=web-8", "rollout", "status", "fix-reboot")
+	o.shows("web-8", "rollout", "status", "--verbose", "fix-reboot")
 }
 
 func (o operator) pauseHost() {
