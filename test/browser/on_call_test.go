@@ -20,7 +20,7 @@ func TestHostJobs(t *testing.T) {
 		name, page string
 		do         func(operator)
 	}{
-		{"nothing to update", "/hosts/web-7", operator.updatePatchedHost},
+		{"fix not offered", "/hosts/web-7", operator.updateWithoutOffer},
 		{"update", "/hosts/cache-10", operator.updateHost},
 		{"reboot", "/hosts/web-8", operator.rebootHost},
 		{"pause", "/hosts/web-9", operator.pauseHost},
@@ -37,9 +37,9 @@ func TestHostJobs(t *testing.T) {
 	}
 }
 
-func (o operator) updatePatchedHost() {
+func (o operator) updateWithoutOffer() {
 	o.follow("#head", "Update")
-	o.sees("#effects", "Have the fix, or do not need it")
+	o.sees("#effects", "its package sources do not offer curl")
 }
 
 func (o operator) updateHost() {

@@ -219,7 +219,9 @@ func (p *planner) unoffered(h *host) choice {
 	}
 	for _, u := range p.Inventory.Updates.Advisories.Unoffered(key.Installed, key.List) {
 		named := p.subject.kind == aPackage && p.subject.isPackage(u.Source)
-		if named || slices.ContainsFunc(u.Advisories, func(a packages.Advisory) bool { return a.Matches(p.subject.name) }) {
+		// Most hosts are not attached to Ubuntu Pro, and every update of such a host would fail.
+		covered := p.subject.kind == manyUpdates && (!u.NeedsPro() || key.Extended)
+		if named || covered || slices.ContainsFunc(u.Advisories, func(a packages.Advisory) bool { return a.Matches(p.subject.name) }) {
 			c = unable(reason.FixNotOffered, `its package sources do not offer %s %s; "afloat host refresh --wait" asks them again`, u.Source, u.Fixed)
 		}
 	}

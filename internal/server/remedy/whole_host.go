@@ -1,6 +1,7 @@
 package remedy
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/afloat-project/afloat/internal/base/reason"
@@ -38,6 +39,11 @@ func (p *planner) forUpdates(h *host, own guards) choice {
 		if len(p.out.Warnings) < maxLeft {
 			p.warn("left out: %s", c.why)
 		}
+	}
+	if c := p.unoffered(h); c.code != "" && len(wanted) == 0 {
+		obstacle = cmp.Or(obstacle, c)
+	} else if c.code != "" && len(p.out.Warnings) < maxLeft {
+		p.warn("left out: %s", c.why)
 	}
 	reboots := slices.ContainsFunc(own, func(g *guard) bool {
 		return g.Packages.Then == packages.ThenRestartOrReboot || g.Packages.Then == packages.ThenReboot
