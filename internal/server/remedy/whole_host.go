@@ -36,14 +36,11 @@ func (p *planner) forUpdates(h *host, own guards) choice {
 			obstacle = c
 		}
 		p.leftOut[u] = true
-		if len(p.out.Warnings) < maxLeft {
-			p.warn("left out: %s", c.why)
-		}
+		p.warnLeftOut(c)
 	}
-	if c := p.unoffered(h); c.code != "" && len(wanted) == 0 {
+	if c := p.unoffered(h); c.code != "" {
 		obstacle = cmp.Or(obstacle, c)
-	} else if c.code != "" && len(p.out.Warnings) < maxLeft {
-		p.warn("left out: %s", c.why)
+		p.warnLeftOut(c)
 	}
 	reboots := slices.ContainsFunc(own, func(g *guard) bool {
 		return g.Packages.Then == packages.ThenRestartOrReboot || g.Packages.Then == packages.ThenReboot
@@ -65,6 +62,12 @@ func (p *planner) forUpdates(h *host, own guards) choice {
 		return c
 	}
 	return obstacle
+}
+
+func (p *planner) warnLeftOut(c choice) {
+	if len(p.out.Warnings) < maxLeft {
+		p.warn("left out: %s", c.why)
+	}
 }
 
 // forReboot returns the reboot of a host that needs one, or that is still in the boot which the request names.
