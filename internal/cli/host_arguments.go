@@ -2,6 +2,8 @@ package cli
 
 import (
 	"cmp"
+	"errors"
+	"net/http"
 	"slices"
 	"strings"
 
@@ -78,7 +80,7 @@ func (h hostArguments) countOwn(cmd *cobra.Command, args []string) int {
 	if h.isOwn == nil {
 		return min(n, h.own)
 	}
-	for n > h.own && !h.isOwn(cmd, args[n-1]) && isHost(cmd, args[n-1]) {
+	for n > h.own && !h.isOwn(cmd, args[n-1]) && mayBeHost(cmd, args[n-1]) {
 		n--
 	}
 	return n
@@ -109,12 +111,15 @@ func resemblesSubcommand(cmd *cobra.Command, word string) bool {
 	return slices.ContainsFunc(cmd.Commands(), func(sub *cobra.Command) bool { return nearest.DidYouMean(word, []string{sub.Name()}) != "" })
 }
 
-func isHost(cmd *cobra.Command, name string) bool {
+// mayBeHost reports whether the server does not deny that a host has the name. After any other
+// error, such as an ambiguous name, selectHosts reports it.
+func mayBeHost(cmd *cobra.Command, name string) bool {
 	if name == "" {
 		return false
 	}
 	_, err := clientOf(cmd).Host(cmd.Context(), name)
-	return err == nil
+	refusal, refused := errors.AsType[*api.StatusError](err)
+	return err == nil || refused && refusal.Status != http.StatusNotFound
 }
 
 func isAdvisory(_ *cobra.Command, name string) bool { return packages.IsAdvisoryID(name) }

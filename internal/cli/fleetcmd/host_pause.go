@@ -2,6 +2,7 @@ package fleetcmd
 
 import (
 	"errors"
+	"fmt"
 
 	"github.com/spf13/cobra"
 
@@ -28,7 +29,7 @@ CVE. The pause ends by itself, and the host then catches up with its policies.`,
 	_ = errors.Join(cmd.MarkFlagRequired("reason"), cmd.MarkFlagRequired("until")) // both exist
 	cmd.RunE = func(cmd *cobra.Command, args []string) (err error) {
 		if req.Until, err = humanize.ParseEnd(*until, cmdutil.Now()); err != nil {
-			return errors.New("invalid --until: " + err.Error())
+			return fmt.Errorf("invalid --until: %w", err)
 		}
 		h, err := cmdutil.Dial(*socket).PauseHost(cmd.Context(), args[0], req)
 		if err != nil {
