@@ -19,6 +19,9 @@ func (p *Policy) readOrigins(items []text) error {
 		switch {
 		case p.Target.Name != SecurityUpdates:
 			return t.errorf(`origins applies only to "target: {packages: security}"; "all" includes every origin`)
+		case strings.HasPrefix(t.s, "origin=") || strings.HasPrefix(t.s, "site="):
+			_, name, _ := strings.Cut(strings.Split(t.s, ",")[0], "=")
+			return t.errorf(`origins %q: a policy takes the name without its key; write %q`, t.s, name)
 		case !originPattern().MatchString(t.s) || strings.Contains(t.s, "://") || strings.Contains(t.s, "="):
 			return t.errorf(`origins %q: expected a name from the ORIGIN column of "afloat updates", or an archive's host name, such as download.docker.com`, t.s)
 		}

@@ -35,6 +35,13 @@ type Origin string
 
 // Validate rejects an unknown key or variable, and a malformed pattern.
 func (o Origin) Validate() error {
+	if o != "" && !strings.ContainsAny(string(o), "=,:$") { // as in a policy, where it names only third parties
+		key := "origin="
+		if strings.Contains(string(o), ".") {
+			key = "site="
+		}
+		return fmt.Errorf("invalid origin %.120q: expected KEY=VALUE; write %.130q", o, key+string(o))
+	}
 	if _, err := o.match(Archive{}, ""); err != nil {
 		return fmt.Errorf("invalid origin %.120q: %w", o, err)
 	}
