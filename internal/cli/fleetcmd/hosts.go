@@ -122,6 +122,9 @@ func hostRow(h api.Host, now time.Time) []string {
 			mode += " stopped"
 		}
 	}
+	if h.Pause != nil {
+		mode += " paused"
+	}
 	seen := lastSeen(h, now)
 	if h.Silent && !h.Seen.IsZero() {
 		seen += " OFFLINE"

@@ -80,7 +80,7 @@ func (s *Service) copyHosts(f *loop.Fleet, out []view.Host, verdicts *standing.S
 		survey.Add(f.Inventory, seen)
 		r := &h.Status().Report
 		c := view.Host{ID: id, Name: h.Name(), Labels: seen.Labels, Seen: at.Shown(h.Seen()), Offline: h.Offline(at.Now),
-			Observing: h.Observing(), Quarantined: decided != nil && decided.Quarantine != nil,
+			Observing: h.Observing(), Paused: seen.Pause != nil, Quarantined: decided != nil && decided.Quarantine != nil,
 			Live: liveOn(f, h), Kernel: r.Kernel, Modules: r.Modules, Fixed: f.Inventory.FixedLive(*r), Vendor: r.Vendor, List: f.Inventory.Updates.Dated(r.Updates.Digest)}
 		c.Stale, c.Ephemeral = needs.UnknownOf(f.Inventory, seen, at.Now).Code != "", seen.Ephemeral
 		c.Shielded = r.Shield.Effective()

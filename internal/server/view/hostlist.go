@@ -26,7 +26,7 @@ type Host struct {
 	Labels fleet.Labels // with facts
 	Seen   time.Time    // on the wall clock; zero for never
 
-	Offline, Observing, Quarantined, Ephemeral bool
+	Offline, Observing, Quarantined, Ephemeral, Paused bool
 
 	Live     string // names of its live patches, "" for none
 	Kernel   kernel.ID
@@ -55,8 +55,8 @@ type Row struct {
 	Standing  api.Standing
 	Needs     []needs.Need // shared with other hosts
 
-	Offline, Observing, Quarantined, Ephemeral bool
-	NeedsReboot, NeedsRestart, Overdue         bool
+	Offline, Observing, Quarantined, Ephemeral, Paused bool
+	NeedsReboot, NeedsRestart, Overdue                 bool
 	// Ambiguous is set if the name cannot stand for the host in a URL, as when another host has it too.
 	Ambiguous bool
 
@@ -123,7 +123,7 @@ func (b *Builder) Add(hosts []Host) {
 		}
 		rows[i] = Row{
 			ID: h.ID, Name: h.Name, Labels: h.Labels, Seen: h.Seen, Live: h.Live, System: b.system(h), Updates: pending,
-			Offline: h.Offline, Observing: h.Observing, Quarantined: h.Quarantined, Ephemeral: h.Ephemeral, Condition: api.ConditionUnknown, Standing: api.StandingUnknown,
+			Offline: h.Offline, Observing: h.Observing, Quarantined: h.Quarantined, Ephemeral: h.Ephemeral, Paused: h.Paused, Condition: api.ConditionUnknown, Standing: api.StandingUnknown,
 		}
 		rows[i].text = b.searchText(h)
 		b.rows = append(b.rows, &rows[i])
@@ -197,6 +197,24 @@ func (b *Builder) Snapshot(advisories *advisory.Data, cves *cve.Data, previous *
 
 // Len returns the number of hosts.
 func (s *Snapshot) Len() int { return len(s.rows) }
+
+// Names returns the name of each host.
+func (s *Snapshot) Names() []string {
+	names := make([]string, len(s.rows))
+	for i, r := range s.rows {
+		names[i] = r.Name
+	}
+	return names
+}
+
+// Labels returns the labels and facts of each host.
+func (s *Snapshot) Labels() []fleet.Labels {
+	labels := make([]fleet.Labels, len(s.rows))
+	for i, r := range s.rows {
+		labels[i] = r.Labels
+	}
+	return labels
+}
 
 // Find returns the host with an ID, or else the only host with that name, or nil.
 func (s *Snapshot) Find(key string) (found *Row) {

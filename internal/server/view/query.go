@@ -28,6 +28,7 @@ const (
 	NeedsReboot
 	Quarantined
 	Observing
+	Paused
 	Fine
 	Scheduled
 	NeedsYou
@@ -63,6 +64,8 @@ func (r *Row) Has(s Status) bool {
 		return r.NeedsReboot
 	case Quarantined:
 		return r.Quarantined
+	case Paused:
+		return r.Paused
 	case Observing:
 		return r.Observing
 	}

@@ -114,6 +114,7 @@ func readCVEForm(r *http.Request) (cvesView, fleet.Selector) {
 func (p *Pages) cvesPage(r *http.Request, _ audit.Actor) (any, error) {
 	v, sel := readCVEForm(r)
 	if !v.invalid() {
+		p.hintSelector(r.Context(), &v.form, v.Select)
 		report, err := p.packageCVEs(r.Context(), &v, sel)
 		if err != nil {
 			return nil, err

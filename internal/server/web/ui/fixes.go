@@ -127,6 +127,7 @@ func (p *Pages) fixesPage(r *http.Request, who audit.Actor) (any, error) {
 	if err != nil {
 		return nil, err
 	}
+	p.hintSelector(r.Context(), &v.form, v.Select)
 	v.Summary = report.Summary
 	v.Rows, v.Pager = paginate(r, bySubject(report.Needs), fixRows)
 	if q != (api.NeedQuery{}) || v.Select != "" { // the filters do not apply to the other two lists

@@ -79,6 +79,7 @@ var hostFilters = []struct {
 	{"security", "Security updates", view.NeedsSecurity, false},
 	{"reboot", "Reboot needed", view.NeedsReboot, false},
 	{"quarantined", "Quarantined", view.Quarantined, false},
+	{"paused", "Paused", view.Paused, false},
 	{"observe", "Observe mode", view.Observing, false},
 }
 
@@ -136,6 +137,10 @@ func (p *Pages) hostsPage(r *http.Request, _ audit.Actor) (any, error) {
 		return nil, err
 	}
 	found := list.Query(q)
+	p.hintSelector(r.Context(), &v.form, v.Select)
+	if v.Search != "" && found.Counts[view.All] == 0 {
+		v.hintSearch(v.Search, list.Names())
+	}
 	v.Rows, v.Pager = found.Rows, v.Pager.withTotal(found.Counts[q.Status])
 	for _, f := range hostFilters {
 		n := found.Counts[f.status]

@@ -99,6 +99,7 @@ func (p *Pages) matchHosts(r *http.Request, v *editHostsView) error {
 	}
 	found := list.Query(view.Query{Select: sel, Limit: hostsPerPage})
 	v.First, v.Total = found.Rows, found.Counts[view.All]
+	p.hintSelector(r.Context(), &v.form, v.Select)
 	return nil
 }
 

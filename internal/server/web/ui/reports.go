@@ -92,6 +92,7 @@ func (p *Pages) reportsPage(r *http.Request, _ audit.Actor) (any, error) {
 	if v.invalid() {
 		return v, nil
 	}
+	p.hintSelector(r.Context(), &v.form, v.Input.Select)
 	var report api.FleetReport
 	var err error
 	if v.Input == defaultReport { // a large fleet has it ready

@@ -141,14 +141,20 @@ func (p *Pages) updatesPage(r *http.Request, _ audit.Actor) (any, error) {
 	if err != nil {
 		return nil, err
 	}
+	p.hintSelector(r.Context(), &v.form, v.Select)
 	v.fill(r, report)
 	return v, nil
 }
 
 func (v *updatesView) fill(r *http.Request, report api.UpdateReport) {
+	var names []string
 	rows := slices.DeleteFunc(updateRows(report), func(u updateRow) bool {
+		names = append(names, u.Name)
 		return !v.matches(slices.Concat([]string{u.Name, u.Packages}, u.CVEs, u.Advisories)...)
 	})
+	if len(rows) == 0 {
+		v.hintSearch(v.Search, names)
+	}
 	slices.SortStableFunc(rows, func(a, b updateRow) int {
 		order := a.rank() - b.rank()
 		switch v.Sort.Key {

@@ -107,7 +107,11 @@ func withChoices(all []string, f field) field {
 }
 
 // form collects the errors of a form by field name. Page data that embeds it is served with status 400 if there are any.
-type form struct{ Errors map[string]string }
+type form struct {
+	Errors map[string]string
+	// Hints are doubts about valid input, such as a filter that matches nothing.
+	Hints []string
+}
 
 // reject records err, unless it is nil, as the error of a field.
 func (f *form) reject(name string, err error) {
