@@ -15,9 +15,10 @@ func explainsTheCaughtUpdate(b *tab, demo *server) {
 		b.Errorf("the cause is %d clicks away", b.clicks)
 	}
 	b.sees("#rollout-head", id)
+	b.sees("#rollout-head .badge", "Held")
 	b.sees("#updates h3", "rabbitmq-server=3.10.8-1+deb12u11 failed on queue-")
 	for _, text := range []string{"rabbitmq-server.service failed with the update, not without it, and again with it",
-		"afloat undid the update on queue-", "are healthy again", "blocked until a newer version appears", "unblock the update and then resume"} {
+		"afloat undid the update on queue-", "are healthy again", "blocked unless you unblock it", "a later rollout can install it", "unblock the update and then resume"} {
 		b.sees("#updates dd", text)
 	}
 	b.sees("#updates pre", "BOOT FAILED")
@@ -55,6 +56,9 @@ func TestHoldNamesOtherRollouts(t *testing.T) {
 	b := demo.signIn(t)
 	b.open("/rollouts/" + held)
 	b.sees("#held", version)
+	b.sees("#failed-hosts", "It runs "+version)
+	b.sees("#failed-hosts", "Revert the rollout if the change is the cause")
+	b.inspect("crashed-host")
 	b.sees("#also-in-"+other, "and goes on to")
 	b.follow("#also-in-"+other, "Pause")
 	b.sees("main h1", "debian-kernel")

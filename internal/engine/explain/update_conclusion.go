@@ -45,7 +45,7 @@ func (c conclusion) outcome(release packages.Release, installed int, failed *fai
 	var next []string
 	if blocked {
 		u.Code, u.Cause, u.Unblock = reason.PackageBlocked, state.FirstLine(bad.Reason), state.AllowCommand(string(release))
-		u.Blocked, next = true, c.afterBlock(bad)
+		u.Blocked, next = true, c.afterBlock(bad, failed)
 	}
 	switch {
 	case failed != nil:
@@ -113,7 +113,7 @@ func (c conclusion) describeFailure(u *UpdateOutcome, f *failures, blocked bool)
 		next = append(next, fmt.Sprintf(`To try it again on %s, run "%s" there`, f.own, eligible.UnblockOnHost(u.Release)))
 	}
 	if f.newer != "" {
-		next = append(next, "A newer version is already available: "+f.newer)
+		next = append(next, "The newer version "+f.newer+" is available, and a later rollout can install it")
 	}
 	return next
 }
@@ -141,12 +141,12 @@ func (c conclusion) action(f *failures) string {
 	return sentences(done)
 }
 
-func (c conclusion) afterBlock(bad state.Bad) []string {
+func (c conclusion) afterBlock(bad state.Bad, failed *failures) []string {
 	blocked := "The update is blocked"
 	if bad.Hosts != "" {
 		blocked += " on hosts with " + bad.Hosts
 	}
-	next := []string{blocked + " until a newer version appears, or you unblock it"}
+	next := []string{blocked + failed.until()}
 	if bad.Ruling.Retries() {
 		next = []string{blocked + " for now", c.retry()}
 	}
@@ -164,7 +164,15 @@ func (c conclusion) afterRejection(release packages.Release, f *failures) (next 
 	if f.try == verdict.NextRun {
 		return append(next, c.retry())
 	}
-	return append(next, fmt.Sprintf("afloat keeps it from %s until a newer version appears, or you unblock it", f.rejected))
+	return append(next, "afloat keeps it from "+f.rejected.String()+f.until())
+}
+
+// until says how long a failed version is kept from hosts. The receiver may be nil.
+func (all *failures) until() string {
+	if all != nil && all.newer != "" {
+		return " unless you unblock it"
+	}
+	return " until a newer version appears, or you unblock it"
 }
 
 // retry says when a suspected update is tried again.
@@ -179,7 +187,7 @@ func (c conclusion) retry() string {
 // afterHold says how a held or paused rollout goes on although an update is blocked.
 func (c conclusion) afterHold() string {
 	if c.nothingLeft {
-		return "The rollout has nothing else to install: revert it, or unblock the update and then resume it"
+		return "This rollout has nothing else to install, and waits for you. To end it, revert it. If the failure had another cause, unblock the update and then resume the rollout"
 	}
 	return "If you resume the rollout, it continues without this update"
 }

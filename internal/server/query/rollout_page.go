@@ -58,6 +58,9 @@ func (s *Service) addDetails(ctx context.Context, page *view.Page, q view.Rollou
 	if err := task.Recover(s.log, func() { page.Hosts = view.RolloutSurvey(members.All, p.Record.Policy.Waves, q) }); err != nil {
 		return err
 	}
+	if page.Failures, page.FailureCount, err = s.failedHosts(ctx, members.All); err != nil {
+		return err
+	}
 	rows := page.Hosts.Rows
 	page.Hosts.Rows, err = loop.Look(ctx, s.loop.WithIndex(only(id)), func(f *loop.Fleet) ([]api.RolloutHost, error) {
 		if x := roster(f, id, s.clock.Now()); x.Rollout != nil {

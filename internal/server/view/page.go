@@ -17,6 +17,9 @@ type Page struct {
 	Record   Record
 	Evidence explain.Evidence
 	Hosts    Hosts
+	// Failures are the first of FailureCount hosts that have failed or crashed.
+	Failures     []FailedHost
+	FailureCount int
 	// Held is nil unless the gate holds a version.
 	Held *api.HeldChange
 }

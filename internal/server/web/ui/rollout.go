@@ -33,6 +33,9 @@ type rolloutView struct {
 	Updates  updatesCard
 	Held     *api.HeldChange
 	At       address
+	// FailedHosts are shown if no failed update explains them. MoreFailedHosts counts those left out.
+	FailedHosts     []view.FailedHost
+	MoreFailedHosts int
 }
 
 func (v rolloutView) pageTitle() string { return v.Name + " (" + v.ID + ")" }
@@ -83,6 +86,9 @@ func newRolloutView(r api.Rollout, page view.Page, logged []view.Event) rolloutV
 		Packages: view.SetLines(view.PackageSets(page.Status.Sets))}
 	v.Updates, v.Held = newUpdatesCard(r.ID, view.RolloutUpdates(page.Status.Updates), page.Status.Updates.FailedHosts), page.Held
 	v.Gate.Failed = v.failedHosts()
+	if len(v.Updates.Failed) == 0 {
+		v.FailedHosts, v.MoreFailedHosts = page.Failures, page.FailureCount-len(page.Failures)
+	}
 	for i, w := range r.Waves {
 		step := waveStep{Wave: view.WithFailures(w), Badge: stateBadge(view.WaveState(w))}
 		if step.Failed() > 0 && step.Badge.Tone == toneNeutral && w.State == api.WaveOver {
@@ -92,7 +98,7 @@ func newRolloutView(r api.Rollout, page view.Page, logged []view.Event) rolloutV
 			step.Soak = pol.Waves[i].Soak
 		}
 		if r.State == api.RolloutPaused && w.State == api.WaveOpen {
-			step.Badge = stateBadge(string(r.State))
+			step.Badge = stateBadge(string(shownState(r)))
 		}
 		v.Steps = append(v.Steps, step)
 	}
@@ -168,9 +174,7 @@ func (v rolloutView) Notice() badge {
 		return badge{}
 	case v.Halted != "":
 		return badge{stateBadge(string(v.Halted)).Tone, "Takes no late hosts"}
-	case v.State == api.RolloutHeld || v.Late != "":
-		return badge{toneWarn, "Held by the gate"}
-	case v.State == api.RolloutPaused && v.Rule != "" && reason.Code(v.Code) != reason.RuleSecondPerson:
+	case shownState(v.Rollout) == api.RolloutHeld || v.Late != "":
 		return badge{toneWarn, "Held by the gate"}
 	case v.State == api.RolloutRunning:
 		return badge{toneWarn, "Waiting"}

@@ -17,6 +17,7 @@ func (*Pages) outcomeArea() area {
 		"outcomeBadge":  outcomeBadge,
 		"outcomeDetail": view.OutcomeDetail,
 		"pauseButtons":  pauseButtons,
+		"shownState":    shownState,
 	}}
 }
 

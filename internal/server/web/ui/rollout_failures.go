@@ -1,0 +1,30 @@
+package ui
+
+import (
+	"github.com/afloat-project/afloat/api"
+	"github.com/afloat-project/afloat/internal/base/reason"
+)
+
+// shownState is a rollout's state for people. The API also calls it paused if the gate has stopped it.
+func shownState(r api.Rollout) api.RolloutState {
+	if r.State == api.RolloutPaused && r.Rule != "" && reason.Code(r.Code) != reason.RuleSecondPerson {
+		return api.RolloutHeld
+	}
+	return r.State
+}
+
+// AfterFailure says what happens next in a rollout whose hosts have failed or crashed.
+func (v rolloutView) AfterFailure() string {
+	const choice = " Hosts that have the change keep it. Revert the rollout if the change is the cause, or resume it if it is not."
+	switch shownState(v.Rollout) {
+	case api.RolloutHeld:
+		return "No more hosts start until the cause clears or you resume." + choice
+	case api.RolloutPaused:
+		return "No more hosts start until you resume." + choice
+	case api.RolloutRunning:
+		return "The rollout continues on the other hosts. The gate stops it if too many fail."
+	case api.RolloutReverting:
+		return "afloat is reverting the change on the hosts that have it."
+	}
+	return "The rollout has ended. The page Fixes shows what these hosts still lack, and what is blocked."
+}
