@@ -37,7 +37,7 @@ func warnOfSelectors(parent *cobra.Command) {
 }
 
 func warnOfSelector(cmd *cobra.Command, failed bool) {
-	if host, _ := cmd.Flags().GetString("host"); failed && host != "" && !isHost(cmd, host) {
+	if host, _ := cmd.Flags().GetString("host"); failed && host != "" && !mayBeHost(cmd, host) {
 		printSelectorWarnings(cmd, "name="+host)
 	}
 	printSelectorWarnings(cmd, cmd.Flag("select").Value.String())
