@@ -11,6 +11,7 @@ import (
 	"net"
 	"net/http"
 	"net/url"
+	"strings"
 	"sync/atomic"
 	"time"
 )
@@ -96,6 +97,9 @@ func upload[T any](ctx context.Context, c *Client, path string, query url.Values
 // call sends a request and decodes the response. On error it returns the zero T.
 func call[T any](ctx context.Context, c *Client, req request) (T, error) {
 	var out, zero T
+	if strings.Contains(req.path+"/", "//") { // the server would redirect it to another route
+		return zero, c.wrap(errors.New("the name is empty"))
+	}
 	body, err := c.open(ctx, req)
 	if err != nil {
 		return zero, c.wrap(err)

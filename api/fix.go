@@ -23,6 +23,8 @@ type FixRequest struct {
 	State NeedState `json:"state,omitempty"`
 	// Overdue keeps them to the hosts on which it is past its deadline.
 	Overdue bool `json:"overdue,omitempty"`
+	// Started are rollouts of this fix. Their hosts stay in the plan, although starting has changed their State.
+	Started []string `json:"started,omitempty"`
 	// Boot makes the subject "reboot" apply to the host whose report has this boot ID, whether or not it needs a reboot.
 	Boot string `json:"boot,omitempty"`
 	// Within is the time in which the hosts should have the fix, such as "30m". It sets the waves and soaks.

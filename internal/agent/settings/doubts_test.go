@@ -13,6 +13,7 @@ func TestMistakenValuesAreAcceptedWithAWarning(t *testing.T) {
 		"only-packages: Redis":                                                    `write "redis"`,
 		"restarts: {always: [{unit: shop, packages: [python3-]}]}":                `write "python3-*"`,
 		"standalone: {origins: [origin=Debian,label=Debian-Security]}":            `write "origin=Debian,label=Debian-Security" in quotes`,
+		"standalone: {origins: [o=Debian,\n  l=Debian-Security]}":                 `in quotes`,
 		"standalone: {origins: [o=Debian, l=Debian-Security]}":                    `write "o=Debian,l=Debian-Security" in quotes`,
 		"standalone: {schedule: [Mon,Wed,Thu 09:00]}":                             `write "Mon,Wed,Thu 09:00" in quotes`,
 		"standalone: {checks: {http: 'http://localhost/a,http://localhost/b'}}":   "is read as one URL",

@@ -63,16 +63,11 @@ func (s *Settings) readOrigins(n *syntax.Node) error {
 	}
 	for i := 1; i < len(n.Items); i++ {
 		first, second := n.Items[i-1], n.Items[i]
-		if splitAtComma(first, second) && standalone.Origin(second.Text).Continues(standalone.Origin(first.Text)) {
+		if first.Bare && standalone.Origin(second.Text).Continues(standalone.Origin(first.Text)) {
 			s.doubt(first, fmt.Sprintf("%s and %s are two origins, and each selects updates by itself; to require both, write %q in quotes", first.Text, second.Text, first.Text+","+second.Text))
 		}
 	}
 	return nil
-}
-
-// splitAtComma reports whether only a comma and at most one space lie between two items, so that the first has no quotes.
-func splitAtComma(first, second *syntax.Node) bool {
-	return first.Line == second.Line && second.Column-first.Column <= len(first.Text)+len(", ")
 }
 
 func (s *Settings) readSchedule(n *syntax.Node) error {

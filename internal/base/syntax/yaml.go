@@ -36,6 +36,8 @@ type Node struct {
 	Text   string // a scalar as written, without quotes: 22.10 stays "22.10"
 	Items  []*Node
 	Fields []Field
+	// Bare is set for an item without quotes in a list in brackets. A comma in its text would have ended it.
+	Bare bool
 }
 
 // Field is an entry of a mapping.
@@ -203,7 +205,7 @@ func (b *builder) expand(from *Node, alias Position, depth int) (n *Node, err er
 	if err := b.count(alias, depth); err != nil {
 		return nil, err
 	}
-	n = &Node{Position: from.Position, Kind: from.Kind, Text: from.Text}
+	n = &Node{Position: from.Position, Kind: from.Kind, Text: from.Text, Bare: from.Bare}
 	for _, item := range from.Items {
 		if item, err = b.expand(item, alias, depth+1); err != nil {
 			return nil, err
@@ -227,6 +229,7 @@ func (b *builder) list(n *Node, from *ast.SequenceNode, depth int) error {
 		if err != nil {
 			return err
 		}
+		item.Bare = from.IsFlowStyle && v.GetToken().Indicator == token.NotIndicator
 		n.Items = append(n.Items, item)
 	}
 	return nil

@@ -206,6 +206,11 @@ func (f *fixer) start() error {
 func (f *fixer) followRollouts() error {
 	started, total, troubles := f.plan.Steps, f.lacking(), map[string]error{}
 	query := api.FixRequest{Subject: f.req.Subject, Select: f.req.Select, LiveOnly: f.req.LiveOnly, Boot: f.req.Boot, State: f.req.State, Overdue: f.req.Overdue}
+	for _, s := range started {
+		if query.State != "" || query.Overdue { // older servers know neither these nor Started
+			query.Started = append(query.Started, s.Rollout)
+		}
+	}
 	err := f.follow(func(ctx context.Context) (string, bool, error) {
 		now, err := f.client.PlanFix(ctx, query)
 		if err != nil {

@@ -546,13 +546,27 @@ func nextSteps(d api.RolloutDetail) []step {
 	case len(d.Obstacles) > 0 && len(d.Acts) > 0 && wavesOver(d.Rollout):
 		return []step{do("evidence", "see why updates did not go in"), {"afloat updates --by host", "see what each host lacks"}}
 	case d.Coverage != nil && len(d.Coverage.Lacks) > 0, d.State == api.RolloutIncomplete && d.Result == nil:
-		return []step{{"afloat host explain HOST", "see why a host lacks the change"}, {retryCommand(d.Rollout), "retry failed hosts; skipped hosts follow by themselves"}}
+		return []step{{explainLacking(d.Rollout), "see why a host lacks the change"}, {retryCommand(d.Rollout), "retry failed hosts; skipped hosts follow by themselves"}}
 	case cmp.Or(d.Halted, d.State) == api.RolloutAborted && d.Have > 0 && d.Can(api.VerbRevert) && code != reason.Superseded:
 		return []step{do("revert", "to undo the change")}
 	case d.State == api.RolloutReverted && d.Rule != "" && len(d.Reasons) > len(d.MinorReasons):
 		return []step{do("evidence", "see the evidence")}
 	}
 	return nil
+}
+
+// explainLacking returns the command that explains the first host which lacks a rollout's change.
+func explainLacking(r api.Rollout) string {
+	lacks := r.Lacks
+	if r.Coverage != nil {
+		lacks = r.Coverage.Lacks
+	}
+	for _, l := range lacks {
+		if len(l.Hosts) > 0 {
+			return "afloat host explain " + l.Hosts[0]
+		}
+	}
+	return "afloat host explain HOST"
 }
 
 // retryCommand returns the command that starts a rollout's policy again.

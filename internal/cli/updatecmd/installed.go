@@ -59,9 +59,9 @@ offline host is listed with the version that it last reported.
 
 func printInstalled(cmd *cobra.Command, found api.PackageSearch) error {
 	wide := output.Of(cmd).String() == output.Wide
-	t := cmdutil.Table{Head: []string{"PACKAGE", "VERSION", "PLATFORM", "COUNT", "HOSTS"}}
+	t := cmdutil.Table{Head: []string{"PACKAGE", "SOURCE VERSION", "PLATFORM", "COUNT", "HOSTS"}}
 	if wide {
-		t.Head = []string{"PACKAGE", "VERSION", "PLATFORM", "HOST", "ID"}
+		t.Head = []string{"PACKAGE", "SOURCE VERSION", "PLATFORM", "HOST", "ID"}
 	}
 	add := func(name, version, platform string, hosts []api.SearchedHost) {
 		names := view.HostNames(hosts)
@@ -96,6 +96,8 @@ func printInstalled(cmd *cobra.Command, found api.PackageSearch) error {
 	return nil
 }
 
+const sourceHint = "for a library, name its source, such as openssl for libssl3"
+
 func printNoMatch(out io.Writer, found api.PackageSearch, selector string) {
 	switch {
 	case found.Absent+len(found.Unknown) == 0 && selector != "":
@@ -103,8 +105,8 @@ func printNoMatch(out io.Writer, found api.PackageSearch, selector string) {
 	case found.Absent+len(found.Unknown) == 0:
 		fmt.Fprintln(out, `no hosts yet; to add one, run "afloat token create"`)
 	case found.Nearest != "":
-		fmt.Fprintf(out, "no host reports a source package named %q; did you mean %s?\n", found.Name, wire.Line(found.Nearest, wire.MaxMessage))
+		fmt.Fprintf(out, "no host reports a source package named %q; did you mean %s?\n%s\n", found.Name, wire.Line(found.Nearest, wire.MaxMessage), sourceHint)
 	default:
-		fmt.Fprintf(out, "no host reports a source package named %q; for a library, name its source, such as openssl for libssl3\n", found.Name)
+		fmt.Fprintf(out, "no host reports a source package named %q; %s\n", found.Name, sourceHint)
 	}
 }

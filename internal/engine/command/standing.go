@@ -44,6 +44,7 @@ func checkStanding(s *state.State, v *inventory.Inventory, c *state.Command, now
 	case kind == state.PolicyApply && p != nil && SamePolicy(p.Text, change.Text):
 		return &RefusedError{Code: reason.NothingToDo, Verb: state.Policy, Reason: "the same policy is already stored"}
 	case kind == state.PolicyApply:
+		change.Scheduled = skipAfterEdit(p, change.Text, change.At)
 	case p == nil:
 		return refused(`run "afloat policy list"`, "is not stored")
 	case kind == state.PolicyRun && p.Suspended != "":
@@ -60,6 +61,23 @@ func checkStanding(s *state.State, v *inventory.Inventory, c *state.Command, now
 		change.Reason = strings.TrimSuffix("by "+c.By+": "+c.Reason, ": ")
 	}
 	return nil
+}
+
+// skipAfterEdit returns the run that an edited policy skips, or the zero time. A skip that is still to come
+// moves to the next run of the new schedule, so that it leaves out exactly one. p may be nil.
+func skipAfterEdit(p *state.StoredPolicy, text string, at time.Time) time.Time {
+	if p == nil || !p.Skipped.After(at) {
+		return time.Time{}
+	}
+	parsed, err := ParseStored(text)
+	if err != nil {
+		return time.Time{}
+	}
+	next := parsed.Schedule.Next(at)
+	if next.IsZero() {
+		return next
+	}
+	return LastRun(parsed, next, parsed.RunAt(next)).UTC()
 }
 
 // checkSkip finds the run to skip. A repeated command skips no second one, so that a retry cannot stop patching.

@@ -81,6 +81,9 @@ func (e *Terms) Offer(h *inventory.HostStatus, now time.Time) (*Task, *Blocker) 
 		return nil, has("is left to policy " + by + ", whose safeguards this fix lacks").block
 	}
 	if b := Paused(h); b != nil {
+		if !inventory.Quiet(e.Rollout, h, now) && e.Has(h) {
+			b = has("is paused, and needs no change").block
+		}
 		return nil, b
 	}
 	if h.Report.Boot == "" {

@@ -46,7 +46,7 @@ func PassedExclusions(s *state.State, v *inventory.Inventory, p *policy.Policy, 
 			}
 		}
 		if hosts.n > 0 {
-			warnings = append(warnings, fmt.Sprintf(`warning: %s: this rollout installs %s, which policy %s excludes, and runs without that policy's checks; "afloat host update" and "afloat fix" keep both`,
+			warnings = append(warnings, fmt.Sprintf(`warning: %s: this rollout installs %s, which policy %s excludes, and runs without that policy's checks; "afloat host update" and "afloat fix" follow the stored policies`,
 				humanize.List(hosts.names, namedHosts, hosts.n), humanize.List(slices.Sorted(maps.Keys(names)), 5, len(names)), other.Name))
 		}
 	}

@@ -115,7 +115,7 @@ type PolicyChange struct {
 	Reason string      `json:"reason,omitempty"`
 	// Queued is that of Outcome, for Blocked.
 	Queued bool `json:"queued,omitempty"`
-	// Scheduled is StoredPolicy.Announced for Announced, StoredPolicy.Skipped for PolicySkip, and StoredPolicy.Owed for an outcome.
+	// Scheduled is StoredPolicy.Announced for Announced, StoredPolicy.Skipped for PolicySkip and PolicyApply, and StoredPolicy.Owed for an outcome.
 	Scheduled time.Time `json:"scheduled,omitzero"`
 	// Retry is StoredPolicy.Retry, for an outcome.
 	Retry time.Time `json:"retry,omitzero"`
@@ -175,7 +175,7 @@ func (all Policies) Change(c PolicyChange, who Actor, rollout string) error {
 			all[c.Name] = p
 		}
 		p.Text, p.By, p.Person, p.Applied = c.Text, who.By, who.Person, c.At
-		p.Limited, p.Approver = c.Limited, Actor{}
+		p.Limited, p.Approver, p.Skipped = c.Limited, Actor{}, c.Scheduled
 		p.Requested, p.Handled, p.Outcome = c.Due, c.At, PolicyOutcome{}
 	case PolicyRun:
 		p.Requested, p.Requester, p.Outcome = true, who, PolicyOutcome{}
@@ -188,9 +188,10 @@ func (all Policies) Change(c PolicyChange, who Actor, rollout string) error {
 		p.Skipped, p.Owed, p.Retry = c.Scheduled, time.Time{}, time.Time{}
 	case PolicyResume:
 		if p.Suspended != "" { // times that passed meanwhile are skipped
-			p.Handled = c.At
+			p.Suspended, p.Handled = "", c.At
+		} else {
+			p.Skipped = time.Time{}
 		}
-		p.Suspended, p.Skipped = "", time.Time{}
 	case Surveyed:
 		p.setOpen(c.Open, c.At)
 	case PolicyDelete:

@@ -32,6 +32,8 @@ type Request struct {
 	Boot      string
 	// Only has the hosts that new rollouts may take. It is nil for all.
 	Only map[fleet.HostID]bool
+	// Started are rollouts whose hosts count as in Only.
+	Started []string
 }
 
 // Preview is what the server expects of the start of a policy.
@@ -75,8 +77,6 @@ type planner struct {
 	compared map[software]choice
 	// open caches the CVEs of an advisory that each kernel has.
 	open map[kernel.ID][]string
-	// leftOut are the updates of a broad subject that a host does not get.
-	leftOut map[*packages.Update]bool
 	// doubtful are the hosts that have the fix, and services with old code from an unknown package.
 	doubtful api.HostSample
 	// shielded are those that only a shield protects.
@@ -101,7 +101,7 @@ func Fix(f Fleet, req Request, preview Previewer) (api.FixPlan, error) {
 
 func newPlanner(f Fleet, req Request, preview Previewer, canarySoak time.Duration) *planner {
 	return &planner{Fleet: f, Request: req, preview: preview, blocks: f.State.Blocks(), choices: map[*host]choice{}, picks: picks{},
-		leftOut: map[*packages.Update]bool{}, compared: map[software]choice{}, open: map[kernel.ID][]string{}, busy: map[string]time.Duration{}, canaries: canaries{maxSoak: canarySoak, passes: map[trial]time.Duration{}}}
+		compared: map[software]choice{}, open: map[kernel.ID][]string{}, busy: map[string]time.Duration{}, canaries: canaries{maxSoak: canarySoak, passes: map[trial]time.Duration{}}}
 }
 
 func (p *planner) plan() (none api.FixPlan, err error) {
@@ -161,6 +161,7 @@ func (p *planner) warn(format string, args ...any) {
 
 // groupHosts sorts out the hosts that need no new rollout, and returns the others in the order in which their rollouts start.
 func (p *planner) groupHosts() (groups []*group) {
+	started := slices.DeleteFunc(slices.Clone(p.State.Rollouts()), func(r *rollout.Rollout) bool { return !slices.Contains(p.Started, r.ID) })
 	for _, h := range p.hosts {
 		own := p.stored.of(h)
 		c := p.preferLive(p.choose(h, own))
@@ -169,7 +170,7 @@ func (p *planner) groupHosts() (groups []*group) {
 		case p.joinUnderway(h):
 		case c == choice{}:
 			p.out.Fine++
-		case p.Only != nil && !p.Only[h.ID]:
+		case p.Only != nil && !p.Only[h.ID] && !slices.ContainsFunc(started, func(r *rollout.Rollout) bool { return r.Policy.Select.Matches(h.Labels) }):
 			p.out.Others++
 			p.choices[h] = choice{code: reason.NotSelected}
 		case h.Pause != nil:
@@ -185,6 +186,9 @@ func (p *planner) groupHosts() (groups []*group) {
 		default:
 			if c.method == byPartialShield {
 				p.warn("the shield of %s may be partial: the fix also changes code that cannot be blocked", c.modules)
+			}
+			if c.overruled != "" {
+				p.warn("the exclusion %s does not apply, because another policy of the host installs that update", c.overruled)
 			}
 			if c.method == byLivePatch { // a live patch has one rollout at a time
 				own = nil
@@ -249,7 +253,7 @@ func (p *planner) addUnderway() {
 		if len(u.hosts) == 0 {
 			continue
 		}
-		u.step.Rollout, u.step.Change = r.ID, p.change(u.step)
+		u.step.Rollout, u.step.Change = r.ID, p.change(u.step, u.hosts)
 		if r.Stopped() {
 			u.step.Blocked = stopped(r)
 		}
@@ -292,18 +296,28 @@ func remedyOf(does wire.Action, p *policy.Policy) api.FixRemedy {
 	return api.RemedyLivePatch
 }
 
-// change describes the remedies of a step.
-func (p *planner) change(s api.FixStep) string {
-	var sources, parts []string
-	for _, updates := range p.subject.pending {
-		for _, u := range updates {
-			if p.leftOut[u] {
-				continue
+// sourcesFor returns the source packages that some hosts get. One host stands for all that share its list.
+func (p *planner) sourcesFor(hosts []*host) []string {
+	sources, seen := map[string]bool{}, map[*packages.List]bool{}
+	for _, h := range hosts {
+		if seen[p.list(h)] {
+			continue
+		}
+		seen[p.list(h)] = true
+		own := p.stored.of(h)
+		for _, u := range p.subject.pending[p.list(h)] {
+			if p.install(h, own, []*packages.Update{u}).method != 0 {
+				sources[u.Release().Source()] = true
 			}
-			sources = appendNew(sources, u.Release().Source())
 		}
 	}
-	slices.Sort(sources)
+	return slices.Sorted(maps.Keys(sources))
+}
+
+// change describes the remedies of a step for its hosts.
+func (p *planner) change(s api.FixStep, hosts []*host) string {
+	var parts []string
+	sources := p.sourcesFor(hosts)
 	texts := map[api.FixRemedy]string{api.RemedyLivePatch: "live patch", api.RemedyShield: "shield (block the unused module)", api.RemedyRestart: "restart services",
 		api.RemedyUpdate: "update " + cmp.Or(some(sources), "packages"), api.RemedyReboot: "reboot", api.RemedyUpdateReboot: "update the kernel and reboot"}
 	for _, remedy := range slices.Sorted(maps.Keys(s.Remedies)) {

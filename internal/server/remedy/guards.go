@@ -22,6 +22,8 @@ type guard struct {
 	*policy.Policy
 	written *syntax.Node
 	filter  *eligible.Filter
+	// excluded caches the result of excluding for each list, by source package. Many hosts share a list.
+	excluded map[*packages.List]map[string][]string
 }
 
 // guards are sorted by name.
@@ -38,7 +40,7 @@ func (f Fleet) guards() (all guards, _ error) {
 		if err := cmp.Or(err, unreadable); err != nil {
 			return nil, &Error{reason.InvalidState, fmt.Sprintf("the safeguards of policy %s cannot be read: %v", name, err), "apply the policy again, or delete it"}
 		}
-		all = append(all, &guard{p, written, eligible.FilterOf(f.Inventory, p)})
+		all = append(all, &guard{p, written, eligible.FilterOf(f.Inventory, p), map[*packages.List]map[string][]string{}})
 	}
 	return all, nil
 }
@@ -114,16 +116,28 @@ func (all guards) rules(except ...string) (r restart.Rules) {
 	return r
 }
 
+// excluding returns the policy's patterns that exclude an update of a list.
+func (g *guard) excluding(l *packages.List, u *packages.Update) []string {
+	bySource := g.excluded[l]
+	if bySource == nil {
+		bySource = map[string][]string{}
+		for _, pattern := range g.Packages.Exclude {
+			one := policy.PackageOptions{Exclude: []string{pattern}}
+			for source := range one.ExcludedSources(l) {
+				bySource[source] = append(bySource[source], pattern)
+			}
+		}
+		g.excluded[l] = bySource
+	}
+	return bySource[u.Release().Source()]
+}
+
 // exclusion returns the policy that excludes an update. If another policy of the host installs the update
 // all the same, it returns the patterns that are overruled instead.
 func (all guards) exclusion(v *inventory.Inventory, l *packages.List, u *packages.Update) (by *guard, overruled []string) {
 	wanted := false
 	for _, g := range all {
-		patterns := slices.DeleteFunc(slices.Clone(g.Packages.Exclude), func(pattern string) bool {
-			one := policy.PackageOptions{Exclude: []string{pattern}}
-			return !one.ExcludedSources(l)[u.Release().Source()]
-		})
-		if len(patterns) > 0 {
+		if patterns := g.excluding(l, u); len(patterns) > 0 {
 			by, overruled = g, append(overruled, patterns...)
 		} else if g.Target.Action == policy.Packages && g.filter.Match(l.Platform, u, v.Updates.IsSecurity(l, u)).Selected() {
 			wanted = true

@@ -7,12 +7,13 @@ import (
 
 	"github.com/afloat-project/afloat/api"
 	"github.com/afloat-project/afloat/internal/base/nearest"
+	"github.com/afloat-project/afloat/internal/engine/policy"
 	"github.com/afloat-project/afloat/internal/model/wire"
 )
 
 // subjectNames returns the names that a subject could have had on some hosts. findPackages must have run.
 func (f Fleet) subjectNames(s *subject, hosts []*host) []string {
-	known := map[string]bool{string(api.NeedReboot): true, string(api.NeedRestart): true}
+	known := map[string]bool{string(api.NeedReboot): true, string(api.NeedRestart): true, policy.SecurityUpdates: true}
 	for l := range s.pending {
 		for i := range l.Updates {
 			known[l.Updates[i].Name] = true

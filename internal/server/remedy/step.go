@@ -69,7 +69,7 @@ func (p *planner) addStep(s *step) error {
 	}
 	s.orderHosts()
 	s.limits = p.limitsOf(s)
-	s.out.Change, s.out.Follows = p.change(s.out), s.guards.names()
+	s.out.Change, s.out.Follows = p.change(s.out, s.hosts), s.guards.names()
 	if freeze := s.guards.freeze(p.Inventory.Wall(p.Now)); freeze != "" && !p.emergency(s) {
 		s.out.Blocked = &api.ErrorResponse{Code: string(reason.OutsideWindow), Error: "the " + freeze + " is in effect", Hint: emergencyHint}
 	}

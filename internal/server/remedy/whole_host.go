@@ -35,7 +35,6 @@ func (p *planner) forUpdates(h *host, own guards) choice {
 		case c.code != reason.PackageExcluded && c.code != reason.PackageHeld:
 			obstacle = c
 		}
-		p.leftOut[u] = true
 		p.warnLeftOut(c)
 	}
 	if c := p.unoffered(h); c.code != "" {

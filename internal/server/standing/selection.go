@@ -5,6 +5,7 @@ import (
 
 	"github.com/afloat-project/afloat/api"
 	"github.com/afloat-project/afloat/internal/engine/needs"
+	"github.com/afloat-project/afloat/internal/engine/policy"
 	"github.com/afloat-project/afloat/internal/model/fleet"
 	"github.com/afloat-project/afloat/internal/server/attention"
 )
@@ -15,13 +16,18 @@ import (
 func (s *Snapshot) HostsWith(q api.NeedQuery) map[fleet.HostID]bool {
 	hosts := map[fleet.HostID]bool{}
 	for _, g := range s.evaluate(api.UpdateQuery{}).groups {
-		if slices.ContainsFunc(g.needs, func(n needs.Need) bool { return entryOf(&n).matches(q) && g.Names(&n, q.Subject) }) {
+		if slices.ContainsFunc(g.needs, func(n needs.Need) bool { return entryOf(&n).matches(q) && (g.Names(&n, q.Subject) || isAmong(&n, q.Subject)) }) {
 			for _, id := range g.ids {
 				hosts[fleet.HostID(id)] = true
 			}
 		}
 	}
 	return hosts
+}
+
+// isAmong reports whether a subject stands for all updates, or all security updates, and the need is one of them.
+func isAmong(n *needs.Need, subject string) bool {
+	return n.Fix == needs.Update && (subject == policy.AllUpdates || subject == policy.SecurityUpdates && n.Security)
 }
 
 // fixFilter returns the State and Overdue of q, or no filter if every need of q's subject passes it anyway.

@@ -48,7 +48,7 @@ func (o *API) PlanFix(r *http.Request, who audit.Actor, req api.FixRequest) (non
 
 // planFix returns the whole policies, of which the caller may not read every part.
 func (o *API) planFix(r *http.Request, who audit.Actor, req api.FixRequest) (none api.FixPlan, err error) {
-	wanted := remedy.Request{Subject: req.Subject, Emergency: req.Emergency, LiveOnly: req.LiveOnly, Reason: strings.TrimSpace(req.Reason), Boot: req.Boot}
+	wanted := remedy.Request{Subject: req.Subject, Emergency: req.Emergency, LiveOnly: req.LiveOnly, Reason: strings.TrimSpace(req.Reason), Boot: req.Boot, Started: req.Started}
 	if req.Within != "" {
 		if wanted.Within, err = humanize.ParseDuration(req.Within); err != nil || wanted.Within <= 0 {
 			return none, BadRequest(fmt.Errorf("within %.40q: expected a time such as 30m or 4h", req.Within))

@@ -78,12 +78,14 @@ func (p *Pages) recentRollouts(r *http.Request) ([]api.Rollout, error) {
 	return slices.Concat(list.Active, list.Finished), err
 }
 
-// policyRuns returns the recent rollouts by name.
+// policyRuns returns the recent rollouts of stored policies, by name.
 func (p *Pages) policyRuns(r *http.Request) (map[string][]api.Rollout, error) {
 	all, err := p.recentRollouts(r)
 	runs := map[string][]api.Rollout{}
 	for _, one := range all {
-		runs[one.Name] = append(runs[one.Name], one)
+		if strings.HasSuffix(one.By, " (policy "+one.Name+")") { // an operator may give another rollout the same name
+			runs[one.Name] = append(runs[one.Name], one)
+		}
 	}
 	return runs, err
 }
