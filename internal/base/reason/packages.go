@@ -4,7 +4,7 @@ package reason
 var (
 	UpdateListPending = Wait.define("update-list-pending", "The server has not received the host's list of pending updates yet.", noAction)
 	NoUpdateList      = Wait.define("no-update-list", "The agent cannot list the host's pending updates.", explainHost)
-	PackageExcluded   = Wait.define("package-excluded", "An update is left out by `packages.exclude`, or because it contains afloat's server.", "Change `packages.exclude`, or name the package in `target.packages`.")
+	PackageExcluded   = Wait.define("package-excluded", "An update is left out by `packages.exclude`, or because it contains afloat's server.", "Remove the package from `packages.exclude`. To update afloat's server, name its package in `target.packages`.")
 	PackageHeld       = Wait.define("package-held", "The host's administrator holds or locks the package, so it is not updated.", "Release the hold on the host.")
 	PackageTooNew     = Wait.define("package-too-new", "An update is younger than `packages.minAge`.", "Wait, or name the package with its version in `target.packages`.")
 	PackageBlocked    = Wait.define("package-blocked", "This version failed on two hosts, or was reverted. Or the vendor's newest level was reverted.", "Wait for a fixed version, or run `afloat unblock` with the rollout or the source package.")

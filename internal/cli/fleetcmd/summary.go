@@ -415,6 +415,7 @@ func decisionOf(r api.Rollout) string {
 		reason.RuleNoCrashDetection: "for crash detection to work again",
 		reason.RuleMetrics:          "for the metrics to recover",
 		reason.RuleResourceUse:      "for the resource use to recover",
+		reason.RuleUpdateSymptom:    "for the symptom to end",
 		reason.RuleInconclusive:     "for more data",
 		reason.RuleParentRebootLost: "for the hold of the live patch rollout to end",
 	}[reason.Code(r.Code)]

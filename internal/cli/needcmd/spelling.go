@@ -16,7 +16,7 @@ func warnOfSubject(cmd *cobra.Command, c *api.Client, q api.NeedQuery) {
 	}
 	q.Subject = ""
 	all, _ := c.Needs(cmd.Context(), q) // without them there is no spelling to offer
-	var known []string
+	known := []string{string(api.NeedReboot), string(api.NeedRestart)}
 	for _, n := range all.Needs {
 		known = append(known, n.Subject)
 	}

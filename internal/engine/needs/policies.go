@@ -1,6 +1,7 @@
 package needs
 
 import (
+	"cmp"
 	"maps"
 	"regexp"
 	"slices"
@@ -199,7 +200,7 @@ func (s *Situation) intents() map[string]intent {
 				match = max(match, filter.Match(s.List.Platform, &s.List.Updates[i], s.Security[i]))
 			}
 			if excluded[name] {
-				in.excludedBy = p.Name
+				in.excludedBy = cmp.Or(in.excludedBy, p.Name) // a stored policy, not the fix that has copied it
 			} else {
 				in.add(p, src, match)
 			}

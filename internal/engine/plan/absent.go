@@ -91,7 +91,9 @@ func (p *Planner) countPeer(x *host, d int) {
 // lacksPeers reports whether a host has to stay in service, because too many of its peers are out.
 // A change that drains no host costs them nothing.
 func (p *Planner) lacksPeers(x *host) bool {
-	if p.absent == 0 || x.out || !p.keepsPeers || !p.policy.MayDrain() {
+	// A fix may select one host, so its absent peers are among the other hosts of the inherited limit.
+	noneAbsent := p.absent == 0 && p.policy.Fix == nil
+	if noneAbsent || x.out || !p.keepsPeers || !p.policy.MayDrain() {
 		return false
 	}
 	c := p.peers[x.Peers]

@@ -66,6 +66,9 @@ func (c choice) uncertain() choice {
 }
 
 func blocked(b *eligible.Blocker, h *host) choice {
+	if b.Kind == eligible.KindNoData { // only the cause tells what to do
+		return choice{code: b.Code, why: b.Reason}
+	}
 	return choice{code: b.Code, why: tally.Brief(b, h)}
 }
 

@@ -122,6 +122,9 @@ func (p *planner) admit(s *step, offers *eligible.Terms, h *host) bool {
 	count(&s.out, h, remedyOf(task.Does(), offers.Rollout.Policy))
 	if b != nil && (b.AwaitsLease() || b.Code == reason.UpdateOnTrial) && b.Until.After(p.Now) {
 		s.leased = max(s.leased, b.Until.Sub(p.Now))
+		if len(p.hosts) == 1 && !p.Emergency {
+			p.warn("%s has to wait: %s; --emergency cuts that short", h.Name, b.Reason)
+		}
 	}
 	if task.FirstOfGroup() && len(s.groups) < peers.MaxGroups {
 		s.groups = appendNew(s.groups, h.Peers)
