@@ -105,15 +105,28 @@ type Need struct {
 	Hosts HostSample `json:"hosts"`
 }
 
-// Label returns the state as people see it: an accepted need is "excluded" or "held" unless an operator has accepted it.
+// Label returns the state as people see it.
+func (s NeedState) Label() string {
+	switch s {
+	case NeedInProgress:
+		return "in progress"
+	case NeedBlocked:
+		return "stuck"
+	case NeedUncovered:
+		return "not covered"
+	}
+	return string(s)
+}
+
+// Label returns the state as people see it: an accepted need is "excluded" unless an operator has accepted it.
 func (n Need) Label() string {
 	switch {
 	case n.State == NeedAccepted && n.Code == "package-excluded":
 		return "excluded"
 	case n.State == NeedAccepted && n.Code == "package-held":
-		return "held"
+		return "excluded by the host"
 	}
-	return string(n.State)
+	return n.State.Label()
 }
 
 // NeedSummary counts hosts by condition, and needs by state. A need is one fix on one host.

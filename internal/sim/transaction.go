@@ -90,7 +90,7 @@ func (p *hostPackages) resolve(now time.Time) transaction {
 		case blocked:
 			out.Code, out.Detail = reason.PackageHeld, block.Detail
 		case slices.Contains(p.faults.Held, wanted.Name):
-			out.Code, out.Detail = reason.PackageHeld, "the package is held"
+			out.Code, out.Detail = reason.PackageHeld, "the package is excluded by the host"
 		case !p.mirror(now).offers(wanted):
 			out.Code, out.Detail = reason.PackageNotOffered, wanted.String()+" is not in the host's archives"
 		case p.faults.DiskFull:

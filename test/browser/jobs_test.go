@@ -155,7 +155,7 @@ func (o operator) checkUndone() {
 
 func (o operator) fixCVE() {
 	o.follow("#attention", "View CVE")
-	o.sees("#needs", "Uncovered")
+	o.sees("#needs", "Not covered")
 	o.sees("#hosts", "Fixed by a live patch")
 	o.follow("#head", "Fix now")
 	o.sees("#effects", "live patch")

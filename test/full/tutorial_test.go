@@ -182,7 +182,7 @@ func (u *tutorial) updateAlone(commands string) {
 	u.archive.publish(u.shop("1.0.3", shopWorks), u.notes("2"))
 	u.everywhere("apt-get -q update")
 	u.printsAll(u.first, `file=/etc/apt/apt.conf.d/51shop; echo 'Unattended-Upgrade::Package-Blacklist {"shop";};' >$file
-afloat-agent update --dry-run; rm $file`, "shop=1.0.3: held or excluded")
+afloat-agent update --dry-run; rm $file`, "shop=1.0.3: excluded by the host")
 }
 
 func (u *tutorial) installServer(commands string) {

@@ -83,7 +83,7 @@ func (c *comparison) compareUnmet(status string) {
 	}
 	c.note(factNeeds, "blocked fixes", fromAPI, number(len(blocked)))
 	c.note(factNeeds, "blocked fixes", fromMetrics, c.scrape.get("afloat_fixes_blocked"))
-	c.note(factNeeds, "blocked fixes", fromCLI, figure(status, `blocked \((\d+) fix`, number(0)))
+	c.note(factNeeds, "blocked fixes", fromCLI, figure(status, `stuck \((\d+) fix`, number(0)))
 	c.note(factNeeds, "uncovered fixes", fromAPI, number(len(uncovered)))
 	c.note(factNeeds, "uncovered fixes", fromCLI, figure(status, `no policy applies (\d+) fix`, number(0)))
 	longest := slices.MaxFunc(strings.Split(status, "\n"), func(a, b string) int { return len(a) - len(b) })

@@ -50,7 +50,7 @@ once, with the running one as its fallback. The section "standalone" of agent.ya
 selects other updates and allows reboots. An interrupted run is finished by the next.
 
 Exit codes:
-  0  The selected updates are installed, held or blocked earlier, or the host is rebooting
+  0  The selected updates are installed, excluded or blocked earlier, or the host is rebooting
   1  The run could not do its work
   2  An update was undone or is missing, or an allowed reboot could not start; the host is healthy
   3  The host is unhealthy or still drained`,

@@ -75,7 +75,7 @@ func (h Host) refresh(ctx context.Context, patience time.Duration) error {
 
 func (c *choice) held() (groups []packages.LeftOut) {
 	for _, u := range c.Held {
-		groups = pkgmgr.Leave(groups, reason.PackageHeld, "held or excluded on this host", u.Package)
+		groups = pkgmgr.Leave(groups, reason.PackageHeld, "excluded by the host", u.Package)
 	}
 	return groups
 }

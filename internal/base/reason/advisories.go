@@ -2,7 +2,7 @@ package reason
 
 // The codes of advisory data.
 var (
-	FixLeftOut           = Wait.define("fix-left-out", "A host needs the update for an advisory that the policy names, but the rollout would leave it out.", "Run `afloat host explain` for the cause, such as a hold or an exclusion.")
+	FixLeftOut           = Wait.define("fix-left-out", "A host needs the update for an advisory that the policy names, but the rollout would leave it out.", "Run `afloat host explain` for the cause, such as an exclusion.")
 	UnknownAdvisory      = Wait.define("unknown-advisory", "No advisory data tells which update fixes an advisory or CVE that the policy names.", "Check the ID and run `afloat updates import` with OSV data, or name the packages.")
 	PackageUnrated       = Wait.define("package-unrated", "A security update has a fix without a severity, so `packages.minSeverity` does not leave it out.", "Run `afloat updates import` with current OSV data.")
 	PackageBelowSeverity = Wait.define("package-below-severity", "All fixes of a security update are rated below `packages.minSeverity`.", "Add a less frequent policy without `minSeverity`, or accept the need.")

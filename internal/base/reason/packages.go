@@ -5,7 +5,7 @@ var (
 	UpdateListPending = Wait.define("update-list-pending", "The server has not received the host's list of pending updates yet.", noAction)
 	NoUpdateList      = Wait.define("no-update-list", "The agent cannot list the host's pending updates.", explainHost)
 	PackageExcluded   = Wait.define("package-excluded", "An update is left out by `packages.exclude`, or because it contains afloat's server.", "Change `packages.exclude`, or name the package in `target.packages`.")
-	PackageHeld       = Wait.define("package-held", "The host's administrator holds or locks the package, so it is not updated.", "Release the hold on the host.")
+	PackageHeld       = Wait.define("package-held", "The host excludes the package, for example with `apt-mark hold` or a version lock, so it is not updated.", "Lift the exclusion on the host.")
 	PackageTooNew     = Wait.define("package-too-new", "An update is younger than `packages.minAge`.", "Wait, or name the package with its version in `target.packages`.")
 	PackageBlocked    = Wait.define("package-blocked", "This version failed on two hosts, or was reverted. Or the vendor's newest level was reverted.", "Wait for a fixed version, or run `afloat unblock` with the rollout or the source package.")
 	DataSeries        = Wait.define("data-series", "The update takes a data store to another series, so it is irreversible.", "Back up the data first, or exclude the package.")

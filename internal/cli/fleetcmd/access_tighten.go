@@ -17,7 +17,7 @@ func newAccessTighten(socket *string) *cobra.Command {
 	cmd := &cobra.Command{Use: "tighten [KEY...]", Short: "End the wider rights of API keys and socket users from an earlier release",
 		Long: `End the wider rights of API keys that an earlier release created. Until then, such
 a key reads all hosts whatever its --select, and needs no second operator to
-revert a security fix, accept a need or approve a wave.
+revert a security fix, accept a missing fix or approve a wave.
 
 On a server that was upgraded straight from release 0.2.0 or earlier, the users of
 the local socket need no second operator for these either, until --socket-users.

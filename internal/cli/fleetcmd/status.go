@@ -19,12 +19,12 @@ func NewStatus() *cobra.Command {
 Then show the fixes that no policy applies, how many hosts are fine, scheduled,
 need you or are unknown, the active rollouts and reverts, and the servers.
 
-Lines fit 120 columns. -o wide does not wrap them, and names all uncovered fixes.
+Lines fit 120 columns. -o wide does not wrap them, and names every fix that no policy covers.
 
 The exit code is 2 if something needs attention, and 0 otherwise. A fix that
-hosts lack needs attention if it is blocked or past its deadline, or if its CVE
-is known to be exploited and nothing is applying it. Accepted needs are only
-counted, like updates that a policy excludes or an administrator holds.`,
+hosts lack needs attention if it is stuck or past its deadline, or if its CVE
+is known to be exploited and nothing is applying it. Accepted fixes are only
+counted, like updates that a policy or the host excludes.`,
 		Example: `  afloat status
   afloat status -o json`,
 		GroupID: "fleet", Args: cobra.NoArgs}

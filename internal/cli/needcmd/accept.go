@@ -19,27 +19,27 @@ import (
 
 func newAccept(socket *string) *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "accept SUBJECT --reason WHY --until DATE", Short: "Accept a need until a date", Args: cobra.ExactArgs(1),
-		Long: `Accept a need until a date, at most a year away.
+		Use: "accept SUBJECT --reason WHY --until DATE", Short: "Accept a missing fix until a date", Args: cobra.ExactArgs(1),
+		Long: `Accept a missing fix until a date, at most a year away.
 
 SUBJECT is a source package, a CVE, the name of a live patch, reboot or restart.
 The fix of a known-exploited CVE is accepted only by that CVE. A status item that
 no rollout repairs is accepted by its code, such as end-of-life.
 An acceptance changes what is shown. It does not stop a policy from installing
 the fix. Accepting the same subject for the same hosts replaces the earlier
-acceptance. In a sharded fleet, accept the need on each shard.`,
+acceptance. In a sharded fleet, accept the fix on each shard.`,
 		Example: `  afloat need accept openssl --select env=test --reason "not reachable" --until 30d`,
 	}
 	var req api.AcceptRequest
 	cmd.Flags().StringVar(&req.Select, "select", "", "only the hosts that match this selector")
 	cmd.Flags().StringVar(&req.Host, "host", "", "only this host")
-	cmd.Flags().StringVar(&req.Reason, "reason", "", "why the need is tolerated")
+	cmd.Flags().StringVar(&req.Reason, "reason", "", "why the missing fix is tolerated")
 	until := cmd.Flags().String("until", "", "last day in UTC, a time, or a duration such as 30d")
 	cmd.MarkFlagsMutuallyExclusive("select", "host")
 	_ = errors.Join(cmd.MarkFlagRequired("reason"), cmd.MarkFlagRequired("until")) // both exist
 	cmd.RunE = func(cmd *cobra.Command, args []string) (err error) {
 		if (cmd.Flags().Changed("host") || cmd.Flags().Changed("select")) && strings.TrimSpace(req.Host+req.Select) == "" {
-			return errors.New("--host or --select is empty; leave both out to accept the need on all hosts")
+			return errors.New("--host or --select is empty; leave both out to accept the fix on all hosts")
 		}
 		req.Subject = args[0]
 		if req.Until, err = humanize.ParseEnd(*until, cmdutil.Now()); err != nil {
@@ -94,7 +94,7 @@ func acceptWarning(subject string, named []api.Need) string {
 	is := func(name string) bool { return strings.EqualFold(name, subject) }
 	for _, n := range named {
 		if len(n.ExploitedCVEs) > 0 && n.Code != string(reason.NeedAccepted) {
-			return "the need stays open until each of its known-exploited CVEs is accepted: " + strings.Join(n.ExploitedCVEs, ", ")
+			return "the fix still counts as missing until each of its known-exploited CVEs is accepted: " + strings.Join(n.ExploitedCVEs, ", ")
 		}
 	}
 	switch {
@@ -102,7 +102,7 @@ func acceptWarning(subject string, named []api.Need) string {
 	case len(named) == 0:
 		return fmt.Sprintf(`none of those hosts needs %s now; "afloat need list" shows the subjects`, subject)
 	case !slices.ContainsFunc(named, func(n api.Need) bool { return is(n.Subject) || slices.ContainsFunc(n.ExploitedCVEs, is) }):
-		return "the need stays open, because updates are accepted by source package; accept " + named[0].Subject + " instead"
+		return "the fix still counts as missing, because updates are accepted by source package; accept " + named[0].Subject + " instead"
 	}
 	return ""
 }

@@ -24,15 +24,21 @@ package, a CVE, the name of a live patch, "reboot" or "restart". With a subject,
 --state, --kind or --overdue, each entry also shows its hosts and the command to
 run next.
 
-A need is scheduled, in-progress, blocked, uncovered or accepted.`,
+Each missing fix has one of these states, with the value for --state in brackets:
+
+  scheduled    a policy will install it [scheduled]
+  in progress  a rollout is installing it [in-progress]
+  stuck        it cannot go on without you [blocked]
+  not covered  no policy or rollout will install it [uncovered]
+  accepted     an operator has accepted it, or it is excluded [accepted]`,
 		Example: `  afloat need list
   afloat need list --state blocked --select env=prod
   afloat need list CVE-2024-1086`,
 		Args: cobra.MaximumNArgs(1)}
 	cmd.Flags().StringVar(&q.Select, "select", "", "only the hosts that match this `selector`")
-	cmd.Flags().StringVar((*string)(&q.State), "state", "", "only the needs in this `state`")
-	cmd.Flags().StringVar((*string)(&q.Kind), "kind", "", "only the needs of this `kind`: update, live-patch, reboot or restart")
-	cmd.Flags().BoolVar(&q.Overdue, "overdue", false, "only the needs that are past their deadline")
+	cmd.Flags().StringVar((*string)(&q.State), "state", "", "only the fixes in this `state`: scheduled, in-progress, blocked (stuck), uncovered or accepted")
+	cmd.Flags().StringVar((*string)(&q.Kind), "kind", "", "only the fixes of this `kind`: update, live-patch, reboot or restart")
+	cmd.Flags().BoolVar(&q.Overdue, "overdue", false, "only the fixes that are past their deadline")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		q.Subject = strings.Join(args, "")
 		r, err := cmdutil.Dial(*socket).Needs(cmd.Context(), q)
@@ -48,7 +54,7 @@ A need is scheduled, in-progress, blocked, uncovered or accepted.`,
 		out := cmd.OutOrStdout()
 		switch {
 		case len(r.Needs) == 0:
-			fmt.Fprintln(out, "no such needs")
+			fmt.Fprintln(out, "no such missing fixes")
 		case q != api.NeedQuery{Select: q.Select}:
 			printEntries(out, r.Needs)
 		default:
@@ -66,7 +72,7 @@ A need is scheduled, in-progress, blocked, uncovered or accepted.`,
 }
 
 func table(all []api.Need) cmdutil.Table {
-	t := cmdutil.Table{Head: []string{"NEED", "KIND", "SEVERITY", "HOSTS", "AGE", "STATE", "DETAIL"}}
+	t := cmdutil.Table{Head: []string{"FIX", "KIND", "SEVERITY", "HOSTS", "AGE", "STATE", "DETAIL"}}
 	for _, n := range all {
 		t.Add(n.Subject, string(n.Kind), cmp.Or(severity(n), "-"), strconv.Itoa(n.Hosts.Count), cmdutil.Age(n.Since, cmdutil.Now()), state(n), n.Detail)
 	}
@@ -120,7 +126,7 @@ func PrintSummary(out io.Writer, sum api.NeedSummary) {
 	}
 	line := fmt.Sprintf("hosts: %d fine, %d scheduled, %d %s you, %d unknown", sum.Fine, sum.Scheduled, sum.NeedsYou, humanize.Plural(sum.NeedsYou, "needs", "need"), sum.Unknown)
 	if sum.Fine+sum.Scheduled+sum.NeedsYou < sum.UpToDate+sum.InNeed { // the server is too old for standings
-		line = fmt.Sprintf("hosts: %d up to date, %d in need, %d unknown", sum.UpToDate, sum.InNeed, sum.Unknown)
+		line = fmt.Sprintf("hosts: %d up to date, %d with missing fixes, %d unknown", sum.UpToDate, sum.InNeed, sum.Unknown)
 	}
 	if sum.Overdue.Count > 0 {
 		line += fmt.Sprintf("; %d overdue", sum.Overdue.Count)
@@ -134,17 +140,17 @@ func PrintSummary(out io.Writer, sum api.NeedSummary) {
 	for _, s := range api.NeedStates() {
 		switch {
 		case s == api.NeedAccepted:
-			count(sum.States[s]-sum.Excluded-sum.Held, string(s))
+			count(sum.States[s]-sum.Excluded-sum.Held, s.Label())
 		case s == api.NeedBlocked && sum.BlockedFixes > 0:
-			count(sum.States[s], fmt.Sprintf("%s (%d %s)", s, sum.BlockedFixes, humanize.Plural(sum.BlockedFixes, "fix", "fixes")))
+			count(sum.States[s], fmt.Sprintf("%s (%d %s)", s.Label(), sum.BlockedFixes, humanize.Plural(sum.BlockedFixes, "fix", "fixes")))
 		default:
-			count(sum.States[s], string(s))
+			count(sum.States[s], s.Label())
 		}
 	}
 	count(sum.Excluded, "excluded")
-	count(sum.Held, "held")
+	count(sum.Held, "excluded by the host")
 	if len(states) > 0 {
-		line += "\nneeds: " + strings.Join(states, ", ")
+		line += "\nmissing fixes: " + strings.Join(states, ", ")
 	}
 	fmt.Fprintln(out, line)
 }

@@ -13,7 +13,7 @@ func NewNeed() *cobra.Command {
 		Use: "need", Short: "Manage the fixes that hosts lack",
 		Long: `Manage the fixes that hosts lack.
 
-A need is one fix that one host lacks: an update, a live patch, a reboot or a restart.`,
+A missing fix is an update, a live patch, a reboot or a restart that a host lacks.`,
 		Example: "  afloat need list",
 	}
 	socket := cmdutil.ServerFlag(cmd)

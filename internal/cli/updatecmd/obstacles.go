@@ -40,7 +40,7 @@ func byCause(sum api.UpdateSummary) string {
 	for _, c := range []struct {
 		n    int
 		what string
-	}{{sum.BlockedSecurity, "blocked, failed or left out"}, {sum.ExcludedSecurity, "excluded by policy"}, {sum.HeldSecurity, "held by administrators"}} {
+	}{{sum.BlockedSecurity, "blocked, failed or left out"}, {sum.ExcludedSecurity, "excluded by policy"}, {sum.HeldSecurity, "excluded by the host"}} {
 		if c.n > 0 {
 			parts = append(parts, fmt.Sprint(c.n, " ", c.what))
 		}

@@ -35,9 +35,10 @@ resolves an advisory. dnf hosts report their own advisories. For apt hosts, run
 
   SECURITY  the highest severity, "exploited", or "yes" if the data has none;
             "unrated" for an update from a third party, which ORIGIN names
+  HOSTS     how many lack it, and how many of those exclude it (apt-mark hold)
   AGE       how long a host has needed it; a newer version does not reset it
   STATUS    why hosts do not get it: blocked, failed, left out, excluded,
-            set aside, skipped, suspended or overdue; HOSTS counts the holds
+            skipped, skipped for now, suspended or overdue
 
 A host whose package lists are stale or empty counts as unknown.
 
@@ -164,7 +165,7 @@ func packageTable(rows []api.PendingPackage, now time.Time) cmdutil.Table {
 			security = "unrated"
 		}
 		if p.Held > 0 {
-			hosts += fmt.Sprintf(" (%d held)", p.Held)
+			hosts += fmt.Sprintf(" (%d excluded)", p.Held)
 		}
 		t.Add(p.Name, p.Arch, packages.Platform(p.Platform).String(), humanize.List(p.Installed, 1, len(p.Installed)), p.Version,
 			security, cmp.Or(p.Origin, "-"), hosts, cmdutil.Age(cmp.Or(p.NeededSince, p.FirstSeen), now), few(p.CVEs), cmp.Or(view.Obstacles(p), "-"), few(p.Advisories), names(p.Hosts))

@@ -52,13 +52,13 @@ func checkAcceptance(s *state.State, c *state.Command, now time.Time) error {
 	}
 	switch {
 	case !subjectPattern().MatchString(a.Subject):
-		return refused(reason.InvalidRequest, `name a source package, a CVE, a live patch, "reboot" or "restart"`, "%.80q is not the subject of a need", a.Subject)
+		return refused(reason.InvalidRequest, `name a source package, a CVE, a live patch, "reboot" or "restart"`, "%.80q is not the subject of a missing fix", a.Subject)
 	case a.Reason == "":
 		return refused(reason.InvalidRequest, "add --reason WHY; reports and the audit log show it", NoReason)
 	case !a.Until.After(now):
 		return refused(reason.InvalidRequest, "set --until to a date in the future, or to a duration such as 30d", "the end date is missing or has passed")
 	case a.Until.Sub(now) > MaxAcceptedFor:
-		return refused(reason.InvalidRequest, "choose an earlier date, and accept the need again before then", "the end date is more than a year away")
+		return refused(reason.InvalidRequest, "choose an earlier date, and accept the fix again before then", "the end date is more than a year away")
 	case len(a.Select) > state.MaxAcceptanceText:
 		return refused(reason.InvalidRequest, "", "the selector is too long: %d bytes (limit: %d)", len(a.Select), state.MaxAcceptanceText)
 	case others >= state.MaxAcceptances:

@@ -191,7 +191,7 @@ func (e *RefusedError) Error() string {
 	case state.RefreshLists:
 		what = "package lists"
 	case state.Accept:
-		what = "need"
+		what = "missing fix"
 	case state.WithdrawAcceptance:
 		return "cannot withdraw acceptance: " + e.Reason
 	case state.Release:

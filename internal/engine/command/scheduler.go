@@ -230,7 +230,7 @@ func (a *attempt) recovered() state.Record {
 	case c != nil && c.Queued && c.Code == reason.PreviousRunActive:
 		return a.idle(reason.RunMissed, "the last run was skipped, because rollout "+a.stored.Rollout+" had not finished")
 	case c == nil || c.Kind != state.Blocked || c.Queued:
-		return a.idle(reason.RunMissed, "the last run was skipped; nothing blocks the next one")
+		return a.idle(reason.RunMissed, "the last run was skipped; the next one can start")
 	case c.Code != was.Code:
 		return a.record(state.PolicyChange{Kind: state.Stuck, Code: c.Code, Reason: c.Reason})
 	}

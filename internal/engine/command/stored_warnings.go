@@ -31,7 +31,7 @@ func StoredWarnings(s *state.State, v *inventory.Inventory, p *policy.Policy, no
 		return warnings
 	}
 	ripe = ripe.Add(v.Basis(now).Calendar.Ahead).UTC()
-	text := "warning: packages.minAge holds back every pending update until " + humanize.Time(ripe)
+	text := "warning: packages.minAge delays every pending update until " + humanize.Time(ripe)
 	if p.Schedule.Once() {
 		return append(warnings, text+`, so this run installs nothing; run "afloat policy run `+p.Name+`" then`)
 	}

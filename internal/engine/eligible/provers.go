@@ -81,7 +81,7 @@ func (x *Provers) Gap(filter *Filter, on packages.Platform, source string, fresh
 	case wanted:
 		return ""
 	case pending:
-		return "it leaves the update out, or its hosts hold the package"
+		return "it leaves the update out, or its hosts exclude the package"
 	case hosts.refreshed != 0 && hosts.refreshed < freshAfter.Unix():
 		return ""
 	}

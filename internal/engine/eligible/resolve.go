@@ -86,7 +86,7 @@ func (r *resolver) addOffer(o *offer) {
 		case blocked:
 			r.omit(c.Package, reason.PackageBlocked, fmt.Sprintf("blocked %s (to unblock: %s)", bad.Origin(), r.blocks.AllowCommand(bad.Rollout, release)))
 		case !upgradable:
-			r.omit(c.Package, reason.PackageHeld, "held, or blocked by its own agent, on every host")
+			r.omit(c.Package, reason.PackageHeld, "excluded, or blocked by its own agent, on every host")
 		case !r.promotion.allows(release, false):
 			r.omit(c.Package, reason.PackageUnproven, r.promotion.whyNot(release))
 			r.awaited = append(r.awaited, release.Source())

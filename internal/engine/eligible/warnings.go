@@ -25,7 +25,7 @@ type Warning struct {
 // obstacles describes why a host cannot install an update.
 var obstacles = map[reason.Code]string{
 	reason.PackageNotOffered:   "the frozen version was not in the host's repositories",
-	reason.PackageUnresolved:   "a dependency is missing, held or excluded",
+	reason.PackageUnresolved:   "a dependency is missing or excluded",
 	reason.PackageRemoves:      "another package would be removed",
 	reason.PackageNoSpace:      "not enough disk space",
 	reason.PackageNotFetched:   "the download failed",
@@ -41,7 +41,7 @@ func (w Warning) Text() string {
 	case reason.DataSeries:
 		return "an update of " + subjects + " would be irreversible: it takes a data store to another series"
 	case reason.PackageHeld:
-		return subjects + " will not be updated: pinned on the host"
+		return subjects + " will not be updated: excluded by the host"
 	case reason.PackageUnhealthy:
 		return subjects + ` will not be updated: it has failed on the host, which has blocked it; to try again, run "afloat-agent unblock" there`
 	case reason.NoAdvisoryData:

@@ -53,7 +53,7 @@ func leftOut(v *inventory.Inventory, l *packages.List, filter *eligible.Filter, 
 		return o.Platform.Same(l.Platform) && slices.Contains(o.Packages, first.Package)
 	})
 	if first.Held {
-		why = eligible.Omitted{Code: reason.PackageHeld, Reason: "held on the host"}
+		why = eligible.Omitted{Code: reason.PackageHeld, Reason: "excluded by the host"}
 	} else if at >= 0 {
 		why = omitted[at]
 	}

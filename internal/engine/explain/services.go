@@ -243,7 +243,7 @@ func (f *serviceForecast) describe(risk serviceRisk, units string) string {
 	case riskLongStop:
 		return units + " will be stopped for longer than a restart, until its own package is installed"
 	case riskRebootWithheld:
-		return "a reboot would stop the exempt " + units + ", and no drain is set up; if an update needs a reboot, that stays an open need"
+		return "a reboot would stop the exempt " + units + ", and no drain is set up; if an update needs a reboot, that stays a missing fix"
 	case riskRebootStops:
 		return `"then: reboot" also stops the exempt ` + units
 	case riskScriptRestarts:

@@ -31,16 +31,16 @@ type Kind string
 
 // The kinds of cause.
 const (
-	Held      Kind = "held"      // by the host's administrator
-	Excluded  Kind = "excluded"  // by the host's policies
-	Blocked   Kind = "blocked"   // in the whole fleet, or on the hosts of one policy
-	Failed    Kind = "failed"    // on this host
-	LeftOut   Kind = "left out"  // this host cannot install it
-	SetAside  Kind = "set aside" // rollouts go on without this host
-	Skipped   Kind = "skipped"   // this host takes no updates
-	Suspended Kind = "suspended" // its policy does not run
-	Tolerated Kind = "accepted"  // by an operator
-	Overdue   Kind = "overdue"   // no cause is known, but it has waited for too long
+	Held      Kind = "excluded by the host" // by the host's administrator
+	Excluded  Kind = "excluded"             // by the host's policies
+	Blocked   Kind = "blocked"              // in the whole fleet, or on the hosts of one policy
+	Failed    Kind = "failed"               // on this host
+	LeftOut   Kind = "left out"             // this host cannot install it
+	SetAside  Kind = "set aside"            // rollouts go on without this host
+	Skipped   Kind = "skipped"              // this host takes no updates
+	Suspended Kind = "suspended"            // its policy does not run
+	Tolerated Kind = "accepted"             // by an operator
+	Overdue   Kind = "overdue"              // no cause is known, but it has waited for too long
 )
 
 // KindOf returns the kind of a cause's code. Any other code is one that an agent gave for leaving an update out.
@@ -122,7 +122,7 @@ func (s *Situation) cause(i int, want intent, leftOut *packages.LeftOut) Cause {
 	case u.Held && leftOut != nil && KindOf(leftOut.Code) == Failed: // the host has blocked it without a server
 		return Cause{Code: leftOut.Code, Detail: leftOut.Detail, Attention: security, OwnBlock: true}
 	case u.Held:
-		return Cause{Code: reason.PackageHeld, Detail: "pinned on the host"}
+		return Cause{Code: reason.PackageHeld, Detail: "excluded by the host (apt-mark hold, a pin or a version lock)"}
 	case want.excludedBy != "" && !want.wanted:
 		return Cause{Code: reason.PackageExcluded, Detail: "excluded by policy " + want.excludedBy}
 	}

@@ -13,7 +13,7 @@ import (
 )
 
 type rawRestarts struct {
-	Never  []text       `yaml:"never" doc:"list of services that keep running, with the wildcards '*' and '?', such as 'postgresql*'. One that runs old code is an open need. Limit: 64"`
+	Never  []text       `yaml:"never" doc:"list of services that keep running, with the wildcards '*' and '?', such as 'postgresql*'. One that runs old code is a missing fix. Limit: 64"`
 	Always []rawTrigger `yaml:"always" doc:"services to restart although afloat would not do so by default. 'never' wins over it, and so do the host's own rules. Limit: 64"`
 }
 

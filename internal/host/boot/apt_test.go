@@ -145,7 +145,7 @@ func TestWhatKeepsAptFromIt(t *testing.T) {
 		want         string
 	}{
 		{"unknown", "6.1.0-99-amd64", func(*archive, *Kernels) {}, "kernel 6.1.0-99-amd64 of flavour amd64 was not found"},
-		{"held", wanted, func(a *archive, _ *Kernels) { a.run("apt-mark", "hold", imagePrefix+wanted) }, "is on hold"},
+		{"held", wanted, func(a *archive, _ *Kernels) { a.run("apt-mark", "hold", imagePrefix+wanted) }, "is excluded by the host (apt-mark hold)"},
 		{"/boot is full", wanted, func(a *archive, k *Kernels) {
 			if err := os.Truncate(k.boot("initrd.img-"+running), 1<<43); err != nil { // as if it were that large
 				a.Fatal(err)

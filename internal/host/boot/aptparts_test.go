@@ -81,7 +81,7 @@ func TestCompletesInstalledImage(t *testing.T) {
 	k, a := ubuntuHost(t, "headers")
 	a.run("apt-get", "-qy", "install", imagePrefix+ubuntuNew)
 	a.run("apt-mark", "hold", "linux-modules-extra-"+ubuntuNew)
-	wantPrepare(t, k, "", ubuntuOld, "is on hold")
+	wantPrepare(t, k, "", ubuntuOld, "is excluded by the host (apt-mark hold)")
 	a.run("apt-mark", "unhold", "linux-modules-extra-"+ubuntuNew)
 	wantPrepare(t, k, "", ubuntuOld, "")
 	wantFiles(t, k, true, ubuntuDrivers...)

@@ -251,7 +251,7 @@ func (p *planner) install(h *host, own guards, updates []*packages.Update) choic
 		case hasOwn:
 			obstacle = unable(failed.Code, `%s has failed on the host, which has blocked it; to try again, run "%s" there`, failed.Release, eligible.UnblockOnHost(failed.Release))
 		case u.Held:
-			obstacle = unable(reason.PackageHeld, "%s is pinned on the host", u.Name)
+			obstacle = unable(reason.PackageHeld, "%s is excluded by the host", u.Name)
 		case by != nil:
 			obstacle = unable(reason.PackageExcluded, "policy %s excludes %s", by.Name, u.Release().Source())
 		case isBlocked:

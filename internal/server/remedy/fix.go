@@ -129,7 +129,7 @@ func (p *planner) plan() (none api.FixPlan, err error) {
 		if len(p.subject.binaries) > 0 {
 			until = `a live patch arrives, or "afloat fix ` + p.subject.binaries[0] + `" updates the kernel`
 		}
-		p.warn("only a shield protects %s, so the need stays open until %s", describe(p.shielded), until)
+		p.warn("only a shield protects %s, so the fix counts as missing until %s", describe(p.shielded), until)
 	}
 	return p.out, nil
 }

@@ -163,7 +163,7 @@ func (r *report) stuckFixes(others []api.Alert) (alerts []api.Alert) {
 		}
 		alerts = append(alerts, a)
 	}
-	return limited(alerts, 2*maxItems, "blocked live patches, reboots and restarts", "afloat need list --state blocked")
+	return limited(alerts, 2*maxItems, "stuck live patches, reboots and restarts", "afloat need list --state blocked")
 }
 
 func causeKey(n *needs.Need) string {

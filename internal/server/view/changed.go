@@ -98,6 +98,9 @@ func PolicyState(p api.StoredPolicy) string {
 	if p.Queued {
 		return "queued"
 	}
+	if p.RunState == "" && p.State == api.PolicyBlocked {
+		return "cannot start"
+	}
 	return cmp.Or(string(p.RunState), p.State)
 }
 

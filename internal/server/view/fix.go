@@ -83,7 +83,7 @@ func (f Fix) Action(selector string) *Action {
 	}
 	switch id := string(f.CVE); {
 	case f.Rollout != "" && f.unrelated:
-		return &Action{Label: "Blocked by " + f.Rollout, URL: "/rollouts/" + f.Rollout}
+		return &Action{Label: "Stuck behind " + f.Rollout, URL: "/rollouts/" + f.Rollout}
 	case f.Rollout != "":
 		return &Action{Label: "Wait for " + f.Rollout, URL: "/rollouts/" + f.Rollout}
 	case f.Live:

@@ -94,7 +94,7 @@ func cause(text string, err error) error {
 }
 
 func onHold(id string) error {
-	return fmt.Errorf(`%s is on hold; run "apt-mark unhold %[1]s" on the host`, id)
+	return fmt.Errorf(`%s is excluded by the host (apt-mark hold); run "apt-mark unhold %[1]s" on the host`, id)
 }
 
 // withOutput appends the last lines that apt or dpkg printed to an error, each on a line of its own.

@@ -69,7 +69,7 @@ func (p *preparation) resolve(ctx context.Context) ([]packages.Package, []packag
 
 func heldDetail(host database, id string) string {
 	if host[id].held {
-		return id + " is on hold"
+		return id + " is excluded by the host (apt-mark hold)"
 	}
 	return id + " is pinned to another version"
 }

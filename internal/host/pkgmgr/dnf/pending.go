@@ -145,7 +145,7 @@ func (u upgrades) obstacle(p, old packages.Package) (reason.Code, string) {
 	case slices.Contains(u.free.install, p):
 		return reason.PackageRemoves, "needs a package that replaces " + names(u.free.remove)
 	case slices.Contains(u.unheld.install, p):
-		return reason.PackageHeld, "held by an exclude or a version lock"
+		return reason.PackageHeld, "excluded by the host (an exclude or a version lock)"
 	}
 	for _, problem := range problemText.FindAllString(u.problems, -1) {
 		if strings.Contains(problem, " "+nevra(p)) || strings.Contains(problem, " "+nevra(old)) {

@@ -109,7 +109,7 @@ func (p *preparation) choose(ctx context.Context, pkgs []packages.Package) (grou
 		if i := slices.IndexFunc(group, func(q packages.Package) bool { return !p.available.has(q) }); i >= 0 {
 			left = pkgmgr.Leave(left, reason.PackageNotOffered, nevra(group[i])+" is not in the host's repositories", group...)
 		} else if i := slices.IndexFunc(group, func(q packages.Package) bool { return !slices.Contains(candidates, q) }); i >= 0 {
-			left = pkgmgr.Leave(left, reason.PackageHeld, group[i].Name+" is held by an exclude, a version lock or a repository's priority", group...)
+			left = pkgmgr.Leave(left, reason.PackageHeld, group[i].Name+" is excluded by the host (an exclude, a version lock or a repository's priority)", group...)
 		} else {
 			groups = append(groups, group)
 			continue

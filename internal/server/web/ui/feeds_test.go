@@ -46,7 +46,7 @@ func TestCVEWaitsOnlyForARolloutThatFixesIt(t *testing.T) {
 	data := &cve.Data{Date: time.Now(), Records: []cve.Record{{ID: "CVE-2026-1001", Files: []string{"a.c"}, Spans: []cve.Span{"4.1:6.1.193:"}}}}
 	data.AddKernel(&cve.Kernel{ID: k, Files: map[string][]string{"a.c": {cve.Vmlinux}}})
 	var file bytes.Buffer
-	for target, want := range map[string]string{"with": "Wait for r1", "without": "Blocked by r1"} {
+	for target, want := range map[string]string{"with": "Wait for r1", "without": "Stuck behind r1"} {
 		g := newRolloutRig(t, "web-1")
 		file.Reset()
 		g.check(data.Write(&file))

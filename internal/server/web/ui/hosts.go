@@ -73,7 +73,7 @@ var hostFilters = []struct {
 	{"scheduled", "Scheduled", view.Scheduled, false},
 	{"needs-you", "Needs you", view.NeedsYou, false},
 	{"current", "Up to date", view.UpToDate, false},
-	{"outdated", "In need", view.InNeed, false},
+	{"outdated", "Missing fixes", view.InNeed, false},
 	{"unknown", "Unknown", view.Unknown, false},
 	{"overdue", "Overdue", view.Overdue, false},
 	{"security", "Security updates", view.NeedsSecurity, false},

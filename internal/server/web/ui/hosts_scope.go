@@ -57,7 +57,7 @@ func (p *Pages) narrow(r *http.Request, v *hostsView, list *view.Snapshot, q *vi
 			label += ", from one entry of the Fixes page"
 		}
 		if state := fields["state"]; state != "" {
-			label += fmt.Sprintf(", where that is %.20s", state)
+			label += fmt.Sprintf(", where that is %.20s", api.NeedState(state).Label())
 			in = func(all []needs.Need) bool {
 				return slices.ContainsFunc(all, func(n needs.Need) bool { return n.Subject == subject && string(n.State) == state })
 			}

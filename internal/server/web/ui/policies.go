@@ -56,6 +56,9 @@ func (v policyView) Badge() badge {
 		if v.Queued {
 			return badge{toneBusy, "Queued"}
 		}
+		if v.State == api.PolicyBlocked {
+			return badge{toneWarn, "Cannot start"}
+		}
 		return badge{toneWarn, capitalize(v.State)}
 	case api.PolicyStuck:
 		return badge{toneBad, "Stuck"}

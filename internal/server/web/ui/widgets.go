@@ -29,11 +29,11 @@ var stateTones = map[string]tone{
 	"running": toneBusy, "in progress": toneBusy, "in-progress": toneBusy, "soaking": toneBusy, "applied": toneBusy, "admitted": toneBusy, "applying": toneBusy,
 	"draining": toneBusy, "rebooting": toneBusy, "verifying": toneBusy, "warming": toneBusy,
 	"held": toneWarn, "paused": toneWarn, "reverting": toneWarn, "incomplete": toneWarn, "high": toneWarn,
-	"fine": toneGood, "scheduled": toneBusy, "needs-you": toneWarn, "in-need": toneWarn, "uncovered": toneWarn, "blocked": toneWarn,
+	"fine": toneGood, "scheduled": toneBusy, "needs-you": toneWarn, "in-need": toneWarn, "not covered": toneWarn, "stuck": toneWarn, "blocked": toneWarn,
 	"failed": toneBad, "reverted": toneBad, "offline": toneBad, "quarantined": toneBad, "overdue": toneBad, "critical": toneBad,
 }
 
-var spelledOut = strings.NewReplacer("up-to-date", "up to date", "needs-you", "needs you", "in-need", "in need", "in-progress", "in progress")
+var spelledOut = strings.NewReplacer("up-to-date", "up to date", "needs-you", "needs you", "in-need", "missing fixes", "in-progress", "in progress")
 
 // stateBadge returns the badge for a state of a rollout, wave or host, or for a severity.
 func stateBadge(state string) badge {
