@@ -39,7 +39,7 @@ them and their reverts the edited limits, or --stop-rollouts to abort them.
 A stored policy keeps running after the API key that applied it expires or is
 revoked. Removing a file does not remove its policy: run "afloat policy delete".
 
-With --wait, the exit code is 2 if a run cannot start, and 3 if it ends badly.`,
+With --wait, the exit code is 2 if a rollout cannot start, and 3 if it ends badly.`,
 		Example: `  afloat apply weekly-security.yaml
   afloat apply policies --dry-run
   afloat apply ext4.yaml --wait --timeout 2h`,

@@ -21,7 +21,7 @@ import (
 
 func TestWaitReportsTheRequestedRun(t *testing.T) {
 	ended := api.StoredPolicy{Schedule: "continuous", State: api.PolicyIdle, Rollout: "r1", Since: time.Now()}
-	queued := api.StoredPolicy{State: api.PolicyStuck, Code: string(reason.PreviousRunActive), Reason: "the previous run has not finished"}
+	queued := api.StoredPolicy{State: api.PolicyStuck, Code: string(reason.PreviousRunActive), Reason: "the previous rollout has not finished"}
 	for name, c := range map[string]struct {
 		answers   []api.StoredPolicy
 		requested bool

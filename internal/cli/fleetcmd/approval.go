@@ -78,9 +78,9 @@ func newApprovalCancel(socket *string) *cobra.Command {
 }
 
 func newPolicyApprove() *cobra.Command {
-	cmd := &cobra.Command{Use: "approve POLICY", Short: "Approve a stored policy's text for all its runs",
-		Long: `Approve the text of a policy that another operator has applied. Its runs then need
-no second operator until the text changes. A run that waits for one is resumed.
+	cmd := &cobra.Command{Use: "approve POLICY", Short: "Approve a stored policy's text for all its rollouts",
+		Long: `Approve the text of a policy that another operator has applied. Its rollouts then need
+no second operator until the text changes. A rollout that waits for one is resumed.
 
 With --revision, the approval is refused if the text has changed since you read
 it with "afloat policy show".`,

@@ -31,7 +31,7 @@ func newHostsRefresh(socket *string) *cobra.Command {
 does. Nothing is installed. Without hosts or --select, all hosts are asked.
 The server stores the request, so an offline host refreshes when it returns.
 
-A stored policy does this before each run. "afloat rollout start" does not.
+A stored policy does this before each rollout. "afloat rollout start" does not.
 
 Exit codes with --wait:
   2  a refresh failed

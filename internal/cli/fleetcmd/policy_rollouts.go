@@ -18,7 +18,7 @@ func newPolicyStop() *cobra.Command {
 complete ones that serve hosts which join or return later. Hosts keep the changes
 that they have. This also works after the policy was deleted.
 
-The policy itself keeps its schedule. To stop new runs, suspend it.`,
+The policy itself keeps its schedule. To stop new rollouts, suspend it.`,
 		Example: "  afloat policy stop weekly-security --reason \"change freeze\"", Args: cobra.ExactArgs(1)}
 	socket := cmdutil.ServerFlag(cmd)
 	why := cmd.Flags().String("reason", "", "reason to record in the audit log")

@@ -24,7 +24,7 @@ import (
 const previewWait = 5 * time.Second
 
 func newRolloutRevert(socket *string) *cobra.Command {
-	cmd := &cobra.Command{Use: "revert ROLLOUT", Short: "End a rollout, and undo its change on the hosts", Long: revertHelp, Args: cobra.ExactArgs(1),
+	cmd := &cobra.Command{Use: "revert ROLLOUT", Short: "End a rollout, and take its change back on the hosts", Long: revertHelp, Args: cobra.ExactArgs(1),
 		Example: `  afloat rollout revert r1 --dry-run
   afloat rollout revert r1 --reason "see incident 4711"
   afloat rollout revert r1 --package nginx --reason "corrupts uploads"`}

@@ -28,7 +28,7 @@ func NewRollout() *cobra.Command {
 A rollout applies one change, its target, to the selected hosts in waves. The
 gate watches each wave, and holds or reverts the rollout if hosts are harmed.
 Name a rollout by its ID, such as r1, or by the name in its policy. The name of a
-stored policy means its current or latest run, except for a revert.`,
+stored policy means its current or latest rollout, except for a revert.`,
 		Example: `  afloat rollout plan ext4.yaml
   afloat rollout start ext4.yaml
   afloat rollout status r1`,
@@ -45,7 +45,7 @@ stored policy means its current or latest run, except for a revert.`,
 
 const (
 	abortHelp = `End a rollout, and leave its change on the hosts that have it. No more hosts
-start. To undo the change later, run "afloat rollout revert". A rollout that has
+start. To take the change back later, run "afloat rollout revert". A rollout that has
 finished keeps its state and counts, and stops taking late hosts.
 
 A revert that is under way is called off. The hosts that it has not reached keep
@@ -59,7 +59,7 @@ them first, use --dry-run.
 One healthy host of each peer group goes first, and must pass its checks. Use
 "afloat rollout pause", "resume" and "abort" to control the revert.
 
-A revert undoes only what this rollout applied. If hosts keep the target because
+A revert takes back only what this rollout applied. If hosts keep the target because
 another rollout applied it, the error names that rollout and the exit code is 1.
 This rollout's own changes are still reverted.
 
@@ -75,7 +75,7 @@ The exit code is 3 while the emergency stop keeps hosts from reverting.`
 	promoteHelp = `Approve the wave that is waiting for approval, or else end the soak of the
 current wave early. After a soak, the next wave starts once each host of this one
 has reported again, and the gate finds nothing wrong. Later waves keep their
-soaks and approvals. A rollout that is held for another reason cannot be promoted.`
+soaks and approvals. The command ends no other hold.`
 	pauseHelp = `Pause a rollout. No more hosts start until you run "afloat rollout resume".
 Hosts that have the change keep it.
 
@@ -362,7 +362,7 @@ func keepers(cmd *cobra.Command, c *api.Client, r api.Rollout) error {
 			have = append(have, h.Name)
 		}
 	}
-	_, err = fmt.Fprintf(output.Messages(cmd), "target %q stays on %s: %s\nto undo it, run \"afloat rollout revert %s\"\n", r.Target, humanize.Count(len(have), "host"), humanize.List(have, 3, len(have)), r.ID)
+	_, err = fmt.Fprintf(output.Messages(cmd), "target %q stays on %s: %s\nto revert it, run \"afloat rollout revert %s\"\n", r.Target, humanize.Count(len(have), "host"), humanize.List(have, 3, len(have)), r.ID)
 	return err
 }
 

@@ -127,7 +127,7 @@ func unblockFailed(d api.RolloutDetail) string {
 func blockedSteps(d api.RolloutDetail) []step {
 	revert, resume := "afloat rollout revert "+d.ID, "afloat rollout resume "+d.ID
 	if slices.ContainsFunc(d.Updates, func(u api.RolloutUpdate) bool { return !u.Blocked }) {
-		return []step{{resume, "continue without what is blocked"}, {unblockFailed(d), "first, if that is not the cause"}, {revert, "or undo all its updates"}}
+		return []step{{resume, "continue without what is blocked"}, {unblockFailed(d), "first, if that is not the cause"}, {revert, "or take all its updates back"}}
 	}
 	return []step{{revert, "if the update is the cause"}, {unblockFailed(d), "if it is not, allow it again"}, {resume, "and then continue"}}
 }

@@ -64,7 +64,7 @@ func newPolicyShow() *cobra.Command {
 		f.add("Schedule", scheduleOf(p)+"; "+nextRun(p))
 		f.add("Next runs", runTimes(p.NextRuns)...)
 		if p.AwaitsProof != "" {
-			f.add("Catch-up", "a run starts as soon as "+p.AwaitsProof+" has proven its versions")
+			f.add("Catch-up", "a rollout starts as soon as "+p.AwaitsProof+" has proven its versions")
 		}
 		f.add("Last run", p.Rollout)
 		f.add("Rollouts", rolloutLines(p.Rollouts)...)
@@ -76,8 +76,8 @@ func newPolicyShow() *cobra.Command {
 }
 
 func newPolicyRun() *cobra.Command {
-	cmd := newPolicyDo("run", "Run a stored policy now", `The run starts once the policy's previous rollout has ended. If no host needs the
-change, no rollout is created. With --wait, the exit code is 2 if the run cannot
+	cmd := newPolicyDo("run", "Run a stored policy now", `The rollout starts once the policy's previous one has ended. If no host needs the
+change, no rollout is created. With --wait, the exit code is 2 if it cannot
 start, and 3 if it ends badly.`)
 	follow := cmd.Flags().Bool("wait", false, "follow the rollout until it ends")
 	limit, request := timeoutFlag(cmd), cmd.RunE
@@ -104,7 +104,7 @@ func newPolicyDo(verb, short, more string) *cobra.Command {
 		if err != nil {
 			return err
 		}
-		result := map[string]string{"run": "will run now", "skip": "skips a run; " + nextRun(p), "suspend": "is suspended", "resume": "is resumed; " + nextRun(p), "delete": "is deleted"}[verb]
+		result := map[string]string{"run": "will run now", "skip": "skips one scheduled run; " + nextRun(p), "suspend": "is suspended", "resume": "is resumed; " + nextRun(p), "delete": "is deleted"}[verb]
 		var rollouts string
 		if stop && len(p.Rollouts) > 0 {
 			stopped, err := cmdutil.Dial(*socket).StopPolicyRollouts(cmd.Context(), p.Name, *why)
@@ -127,7 +127,7 @@ func reasonsOf(p api.StoredPolicy) (reasons []string) {
 		reasons = append(reasons, "skips the run of "+humanize.Time(p.Skips.Local()))
 	}
 	if p.NeedsApproval {
-		reasons = append(reasons, "its runs wait for a second operator")
+		reasons = append(reasons, "its rollouts wait for a second operator")
 	}
 	if p.RunState == api.RolloutHeld || p.RunState == api.RolloutPaused {
 		reasons = append(reasons, `see "afloat rollout status `+p.Rollout+`"`)
@@ -162,7 +162,7 @@ func nextRun(p api.StoredPolicy) string {
 	case !p.MovedFrom.IsZero():
 		return "next run: " + humanize.Time(p.Next.Local()) + " (a freeze moves it from " + humanize.Time(p.MovedFrom.Local()) + ")"
 	case p.Queued:
-		return "a run is queued"
+		return "a rollout is queued"
 	case !p.Next.IsZero():
 		return "next run: " + humanize.Time(p.Next.Local())
 	case p.Schedule != "":

@@ -522,11 +522,11 @@ func nextSteps(d api.RolloutDetail) []step {
 	case d.Can(api.VerbResume) && code == reason.RuleSecondPerson:
 		return []step{do("resume", "approve it, as another operator"), do("abort", "or cancel it")}
 	case code == reason.RuleWaveApproval:
-		return []step{do("promote", "approve the next wave"), do("revert", "or undo the change"), do("abort", "or end it and keep the change")}
+		return []step{do("promote", "approve the next wave"), do("revert", "or take the change back"), do("abort", "or end it and keep the change")}
 	case d.Can(api.VerbResume) && unblockFailed(d) != "":
 		return blockedSteps(d)
 	case d.Can(api.VerbResume) && code == reason.Operator:
-		return []step{do("resume", "continue"), do("revert", "or undo the change"), do("abort", "or end it and keep the change")}
+		return []step{do("resume", "continue"), do("revert", "or take the change back"), do("abort", "or end it and keep the change")}
 	case d.Can(api.VerbResume):
 		return []step{inspection(d), do("revert", "if the change is the cause"), do("resume", "if it is not")}
 	case d.Fault != "":
@@ -548,7 +548,7 @@ func nextSteps(d api.RolloutDetail) []step {
 	case d.Coverage != nil && len(d.Coverage.Lacks) > 0, d.State == api.RolloutIncomplete && d.Result == nil:
 		return []step{{"afloat host explain HOST", "see why a host lacks the change"}, {retryCommand(d.Rollout), "retry failed hosts; skipped hosts follow by themselves"}}
 	case cmp.Or(d.Halted, d.State) == api.RolloutAborted && d.Have > 0 && d.Can(api.VerbRevert) && code != reason.Superseded:
-		return []step{do("revert", "to undo the change")}
+		return []step{do("revert", "to take the change back")}
 	case d.State == api.RolloutReverted && d.Rule != "" && len(d.Reasons) > len(d.MinorReasons):
 		return []step{do("evidence", "see the evidence")}
 	}

@@ -26,7 +26,7 @@ func alone(s *state.State, v *inventory.Inventory, c state.Command) string {
 		why := fmt.Sprintf(concerns+"%s (limit for one operator: %s), so it needs approval: a second operator, not %s, must resume it",
 			humanize.Count(hosts, "host"), amount(c.Alone, most), c.By)
 		if c.Revision != "" {
-			why += "; that also approves the policy's later runs, until its text changes"
+			why += "; that also approves the policy's later rollouts, until its text changes"
 		}
 		return why
 	}

@@ -73,7 +73,7 @@ func (a *attempt) progresses(r *rollout.Rollout) bool {
 // frozen returns why a freeze forbids changes now, or "".
 func frozen(p *policy.Policy, wall time.Time) string {
 	if open, why, until := policy.Open(nil, p.Freezes, wall); !open {
-		return fmt.Sprintf("the run starts after the %s, at %s", why, humanize.Time(until.UTC()))
+		return fmt.Sprintf("the rollout starts after the %s, at %s", why, humanize.Time(until.UTC()))
 	}
 	return ""
 }
@@ -93,9 +93,9 @@ func (a *attempt) awaitsProof(scheduled time.Time) string {
 	if until.IsZero() {
 		return ""
 	}
-	return fmt.Sprintf("the run starts at %s, when the hosts of %s have run its versions for %s", humanize.Time(until), o.From, humanize.Duration(o.ProvenFor))
+	return fmt.Sprintf("the rollout starts at %s, when the hosts of %s have run its versions for %s", humanize.Time(until), o.From, humanize.Duration(o.ProvenFor))
 }
 
 func behind(r *rollout.Rollout) string {
-	return fmt.Sprintf("the run starts after rollout %s (%s), which has the same target", r.ID, r.Policy.Name)
+	return fmt.Sprintf("the rollout starts after rollout %s (%s), which makes the same change", r.ID, r.Policy.Name)
 }

@@ -191,7 +191,7 @@ func (a *attempt) hasOtherKernels(last *rollout.Rollout, t policy.Target) bool {
 // waitsForStopped records that all the work there is belongs to a held or paused run.
 func (a *attempt) waitsForStopped(r *rollout.Rollout) state.Record {
 	if r.ID == a.stored.Rollout {
-		return a.blocked(reason.PreviousRunStopped, fmt.Sprintf("the previous run, rollout %s, is held or paused", r.ID))
+		return a.blocked(reason.PreviousRunStopped, fmt.Sprintf("the previous rollout, %s, is held or paused", r.ID))
 	}
 	return a.idle(reason.PreviousRunStopped, fmt.Sprintf("nothing is due except the versions of rollout %s, which is held or paused", r.ID))
 }

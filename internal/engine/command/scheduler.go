@@ -159,7 +159,7 @@ func (a *attempt) decide() state.Record {
 	switch timed := !next.IsZero() && !next.After(a.wall); {
 	case !timed && !p.Requested && !schedule.Continuous() && !a.catchesUp():
 		if a.unsettled = (time.Time{}); !p.Owed.IsZero() && (p.Refresh.ID != 0 || p.Outcome.Kind == state.Blocked || p.Outcome.Queued) {
-			return a.idle(reason.PackageUnproven, "the versions for the catch-up run are no longer proven")
+			return a.idle(reason.PackageUnproven, "the versions for the catch-up rollout are no longer proven")
 		}
 		return a.recovered()
 	case a.parsed.Target.Feed != "" && frozen(a.parsed, a.wall) != "" && a.defers(): // hasEmergency reads every host
@@ -170,7 +170,7 @@ func (a *attempt) decide() state.Record {
 		if p.Outcome.Code == reason.ShardUnavailable { // and the name of the shard
 			return a.queue(p.Outcome.Code, p.Outcome.Reason)
 		}
-		return a.queue(p.Outcome.Code, "the run could not start within its hours, and waits for the next ones")
+		return a.queue(p.Outcome.Code, "the rollout could not start within its hours, and waits for the next ones")
 	case !p.Requested && !schedule.Open(a.wall):
 		return a.record(state.PolicyChange{Kind: state.Stuck, Code: reason.RunMissed, Reason: "the run of " + humanize.Time(next) + " could not start within its hours" + cause(p.Outcome)})
 	case a.settling() || a.awaitsLists() || a.defers():
@@ -276,13 +276,13 @@ func (a *attempt) waitFor(last *rollout.Rollout) (rec state.Record, waits bool) 
 	unprompted := a.parsed.Schedule.Continuous() && !a.stored.Requested
 	switch down := eligible.Unrepaired(a.s, a.v, last); {
 	case last.Phase.Over() && len(down) > 0:
-		return a.blocked(reason.PreviousRunStopped, fmt.Sprintf(`the previous run, rollout %s, has left %s down; repair that, or run "afloat host release"`, last.ID, gate.Some(down, a.v.Name))), true
+		return a.blocked(reason.PreviousRunStopped, fmt.Sprintf(`the previous rollout, %s, has left %s down; repair that, or run "afloat host release"`, last.ID, gate.Some(down, a.v.Name))), true
 	case Active(last) && a.goesOnBeside(last, a.parsed.Target):
 		return rec, false
 	case Active(last) && last.Stopped():
 		return a.waitsForStopped(last), true
 	case Active(last) && !unprompted:
-		return a.waitBehind(last, reason.PreviousRunActive, fmt.Sprintf("the previous run, rollout %s, has not finished", last.ID)), true
+		return a.waitBehind(last, reason.PreviousRunActive, fmt.Sprintf("the previous rollout, %s, has not finished", last.ID)), true
 	case Active(last):
 		if rec, waits = a.waitAfterRevert(last); waits {
 			return rec, true

@@ -64,7 +64,7 @@ func checkStanding(s *state.State, v *inventory.Inventory, c *state.Command, now
 
 // checkSkip finds the run to skip. A repeated command skips no second one, so that a retry cannot stop patching.
 func checkSkip(p *state.StoredPolicy, change *state.PolicyChange, refused func(hint, why string) error) error {
-	suspend := `to stop its runs for longer, run "afloat policy suspend ` + change.Name + `"`
+	suspend := `to stop its rollouts for longer, run "afloat policy suspend ` + change.Name + `"`
 	parsed, err := ParseStored(p.Text)
 	if err != nil {
 		return refused("apply it again", "cannot be read: "+err.Error())

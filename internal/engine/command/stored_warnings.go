@@ -33,7 +33,7 @@ func StoredWarnings(s *state.State, v *inventory.Inventory, p *policy.Policy, no
 	ripe = ripe.Add(v.Basis(now).Calendar.Ahead).UTC()
 	text := "warning: packages.minAge delays every pending update until " + humanize.Time(ripe)
 	if p.Schedule.Once() {
-		return append(warnings, text+`, so this run installs nothing; run "afloat policy run `+p.Name+`" then`)
+		return append(warnings, text+`, so this rollout installs nothing; run "afloat policy run `+p.Name+`" then`)
 	}
 	return append(warnings, text+", so the first host will be patched at "+humanize.Time(firstRun(p, ripe).UTC()))
 }

@@ -31,7 +31,7 @@ func BundleOf(s *state.State, v *inventory.Inventory, p *policy.Policy, id kerne
 		}
 		return d, nil
 	}
-	return "", Blocked(KindKernel, "a later run finds one", "feed %s had no bundle ready for kernel %s when the rollout started", p.Target.Feed, id.Name())
+	return "", Blocked(KindKernel, "a later rollout finds one", "feed %s had no bundle ready for kernel %s when the rollout started", p.Target.Feed, id.Name())
 }
 
 // OutsideFeed reports whether a rollout of a feed has frozen no bundle for the host's kernel.

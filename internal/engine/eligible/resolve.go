@@ -91,7 +91,7 @@ func (r *resolver) addOffer(o *offer) {
 			r.omit(c.Package, reason.PackageUnproven, r.promotion.whyNot(release))
 			r.awaited = append(r.awaited, release.Source())
 		case !pinned && r.fleet.replaced[release]:
-			r.omit(c.Package, reason.PackageTooNew, "another shard has frozen an older version for this run")
+			r.omit(c.Package, reason.PackageTooNew, "another shard has frozen an older version for this rollout")
 		case !pinned && o.ripe.After(r.now) && !r.fleet.has(release):
 			r.omit(c.Package, reason.PackageTooNew, "first seen less than "+humanize.Duration(r.policy.Packages.MinAge)+" ago")
 		default:

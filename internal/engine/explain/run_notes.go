@@ -23,7 +23,7 @@ func RunNotes(s *state.State, v *inventory.Inventory, p *policy.Policy, at, now 
 		notes = append(notes, "the policy has no schedule, so this is what it would do if it ran now")
 	}
 	if due := command.NextDue(s, p, wall); at.After(due) && due.After(wall) {
-		notes = append(notes, "the policy is due at "+humanize.Time(due.UTC())+", but waits for packages.minAge, a proof, a freeze or its previous run")
+		notes = append(notes, "the policy is due at "+humanize.Time(due.UTC())+", but waits for packages.minAge, a proof, a freeze or its previous rollout")
 	}
 	for _, r := range s.Active() {
 		if !r.PastItsWaves() && r.Policy.Target.Action == p.Target.Action && shareHosts(v, p, r.Policy) {

@@ -117,7 +117,7 @@ func AlreadyApplied(s *state.State, v *inventory.Inventory, p *policy.Policy) []
 	if o.Kept == 0 {
 		return nil
 	}
-	return []string{fmt.Sprintf("%s already applied target %q to %s (%s); reverting the new rollout does not undo that",
+	return []string{fmt.Sprintf("%s already applied target %q to %s (%s); reverting the new rollout does not take that back",
 		o.Rollouts(), p.Target, fleet.Count(o.Kept), o.Names)}
 }
 

@@ -72,7 +72,7 @@ func describePolicy(name string, p state.StoredPolicy, active bool, wall time.Ti
 	case p.Suspended != "":
 		out.State, out.Reason, out.Code, out.Next = api.PolicySuspended, p.Suspended, string(reason.Operator), time.Time{}
 	case p.Refresh.ID != 0:
-		out.State, out.Code, out.Reason = api.PolicyDue, string(reason.RefreshingLists), "the run starts once its hosts have refreshed their package lists"
+		out.State, out.Code, out.Reason = api.PolicyDue, string(reason.RefreshingLists), "the rollout starts once its hosts have refreshed their package lists"
 	case p.Outcome.Kind == state.Blocked:
 		out.State, out.Queued = api.PolicyBlocked, p.Outcome.Queued
 	case p.Outcome.Kind == state.Stuck:

@@ -79,7 +79,7 @@ func (s *Service) FindRolloutFor(ctx context.Context, name string, verb state.Ve
 }
 
 // meantRuns narrows the runs of a stored policy to those that are under way, or else to the latest.
-// A revert must name its run, because the culprit is often an earlier one.
+// A revert must name its rollout, because the culprit is often an earlier one.
 func meantRuns(s *state.State, ids []string, verb state.Verb) []string {
 	meant := slices.DeleteFunc(slices.Clone(ids), func(id string) bool {
 		r := s.Rollout(id)
@@ -197,7 +197,7 @@ func ambiguousRollout(s *state.State, name string, ids []string, verb state.Verb
 	}
 	why := ""
 	if verb == state.Revert {
-		why = "; a revert must name its run, because a finished one may be at fault"
+		why = "; a revert must name its rollout, because a finished one may be at fault"
 	}
 	hint := "use one of these IDs: " + humanize.List(runs, most, len(runs))
 	return refusal.New(reason.AmbiguousName, hint, "rollout name %q is ambiguous: %d rollouts have it%s", name, len(ids), why)

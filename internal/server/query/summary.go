@@ -125,7 +125,7 @@ func leftOutOf(r api.Rollout) (all []string) {
 		all = append(all, fmt.Sprintf("%s (%s)", humanize.Count(l.N, "host"), l.Reason))
 	}
 	if len(r.Lacks) == 0 && r.Have < r.Hosts {
-		all = append(all, fmt.Sprintf("%s (the run is %s)", humanize.Count(r.Hosts-r.Have, "host"), r.State))
+		all = append(all, fmt.Sprintf("%s (the rollout is %s)", humanize.Count(r.Hosts-r.Have, "host"), r.State))
 	}
 	for _, obstacle := range r.Obstacles {
 		if reason.Code(obstacle.Code) == reason.RuleUpdateSymptom { // the hosts still have those updates

@@ -178,7 +178,7 @@ func (p *Preview) revert(f Facts, n progress) {
 func undo(t policy.Target) string {
 	switch way := t.Kind().Revert; {
 	case way == wire.RevertNever:
-		return "Keep it: this action cannot be undone"
+		return "Keep it: this action cannot be reverted"
 	case t.Action == policy.Reboot:
 		return "Reboot into their previous kernel, if the reboot changed it"
 	case way == wire.RevertByBoot:

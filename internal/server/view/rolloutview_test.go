@@ -164,7 +164,7 @@ func TestPreviews(t *testing.T) {
 		{api.VerbAbort, policy.Target{}, "11 Never start, 1 Cancel their action, 2 Finish their action, 5 Keep it"},
 		{api.VerbPromote, policy.Target{}, "8 End their soak 10m early, 11 Start once the gate passes wave canary"},
 		{api.VerbRevert, policy.Target{Action: policy.Live}, "7 Unload the live patch, 1 Cancel their action, 11 Never start"},
-		{api.VerbRevert, policy.Target{Action: policy.Restart, Name: "a.service"}, "7 Keep it: this action cannot be undone"},
+		{api.VerbRevert, policy.Target{Action: policy.Restart, Name: "a.service"}, "7 Keep it: this action cannot be reverted"},
 		{api.VerbRevert, policy.Target{Action: policy.Module}, "7 Keep it: the policy has no target.from"},
 		{api.VerbRevert, policy.Target{Action: policy.Replace, From: "old"}, "7 Return to old"},
 	} {

@@ -26,7 +26,7 @@ var rolloutCommands = []rolloutCommand{
 	{api.VerbResume, "play", "Continue the rollout."},
 	{api.VerbPromote, "promote", "Approve the next wave, or end the soak of the current one early."},
 	{api.VerbPause, "pause", "Start no more hosts until you resume."},
-	{api.VerbRevert, "revert", "End the rollout, and undo its change on the hosts."},
+	{api.VerbRevert, "revert", "End the rollout, and take its change back on the hosts."},
 	{api.VerbAbort, "stop", "End the rollout, and leave its change on the hosts."},
 }
 

@@ -55,7 +55,7 @@ func TestCommandsArePreviewedAndCarriedOut(t *testing.T) {
 	operator.request(http.MethodGet, "/rollouts/r9/abort", nil, http.StatusNotFound)
 
 	operator.get("/rollouts/r1/promote", "Promote app?", "Waiting in wave rest")
-	operator.get("/rollouts/r1/revert", "this action cannot be undone", "autofocus required")
+	operator.get("/rollouts/r1/revert", "this action cannot be reverted", "autofocus required")
 	operator.get("/rollouts/r1/abort", `figure">2</td><td class="soft">Not started</td><td>Never start`)
 	if page := operator.get("/rollouts/r1/resume", "is already running"); strings.Contains(page, `id="confirm"`) {
 		t.Error("a command that would be refused can be confirmed")

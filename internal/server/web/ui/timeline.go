@@ -152,7 +152,7 @@ var auditTitles = map[string]string{
 	"host.mode": "Mode changed", "host.label": "Labels changed", "host.revoke": "Revoked", "host.crash": "Crash reported", "host.check": "Self-check requested",
 	"host.pause": "Paused", "host.resume": "Resumed",
 	"host.refresh": "Refresh of package lists requested",
-	"host.renew":   "Credentials renewed", "host.lock": "Reboot slot taken", "host.unlock": "Reboot slot returned", "host.release": "Released from quarantine",
+	"host.renew":   "Credentials renewed", "host.lock": "Reboot slot taken", "host.unlock": "Reboot slot returned", "host.release": "Quarantine ended",
 	"host.failed": "Change failed", "host.reverting": "Revert started", "host.reverted": "Change reverted", "host.adopted": "Live patch adopted", "host.remove": "Removed while offline", "host.departed": "Replaced in its wave",
 	"host.replace": "Replacement requested", "update.left-out": "Update left out",
 }
