@@ -80,7 +80,7 @@ Exit codes:
 	f.BoolVar(&u.rebootOnly, "reboot-only", false, "install nothing, and only do a reboot that is needed and allowed")
 	f.BoolVar(&u.resume, "resume", false, "only finish a run that a reboot or a crash has interrupted")
 	f.BoolVar(&u.accept, "accept", false, "accept the host as it is, although it still fails the checks of an earlier run")
-	f.BoolVar(&u.force, "force", false, "update a host that has joined a server, outside its rollouts and budgets")
+	f.BoolVar(&u.force, "force", false, "update a host that has joined a server, outside its rollouts and limits")
 	flags.DurationVar(f, &u.watch, "watch", 0, "keep checking the host for this long after the update, and undo what fails")
 	flags.DurationVar(f, &u.wait, "wait", agent.DefaultWait, waitUsage)
 	cmd.MarkFlagsMutuallyExclusive("dry-run", "resume", "reboot-only")

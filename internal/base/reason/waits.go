@@ -44,7 +44,7 @@ var (
 	UnsupportedAction  = Wait.define("unsupported-action", "The action is not enabled on the host, or its agent does not support it.", "Enable the action in the agent's settings, or upgrade the agent.")
 	AgentTooOld        = Wait.define("agent-too-old", "The agent is too old to read the bundle, or to run the policy's checks.", "Upgrade `afloat-agent` on the host.")
 	PolicyChecksOff    = Wait.define("policy-checks-off", "The policy has checks, and the host's administrator has turned them off.", "Set `policy-checks: true` in the host's `agent.yaml`, or give the host a policy without checks.")
-	PolicyCheckFailing = Wait.define("policy-check-failing", "A check of the policy failed before the change, so the host was set aside.", "Repair the service, or correct the check. afloat tries again by itself.")
+	PolicyCheckFailing = Wait.define("policy-check-failing", "A check of the policy failed before the change, so the host is skipped for now.", "Repair the service, or correct the check. afloat tries again by itself.")
 	NoRemedy           = Wait.define("no-remedy", "No live patch, shield or fallback reboot can fix the CVE on the host.", explainHost)
 	RebootFirst        = Wait.define("reboot-required", "The host must boot a fixed kernel before it gets another live patch.", "Roll out the fixed kernel.")
 	BadTarget          = Wait.define("target-blocked", "The bundle or target was reverted or withdrawn, or this rollout cannot use it.", explainHost)

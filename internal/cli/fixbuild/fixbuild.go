@@ -41,7 +41,7 @@ const workerFlag = "build-worker"
 
 // Bind adds the flags to a command.
 func (f *Flags) Bind(cmd *cobra.Command) {
-	cmd.Flags().BoolVar(&f.Build, "build", false, "build a live patch for a kernel CVE or advisory, and use no remedy that reboots")
+	cmd.Flags().BoolVar(&f.Build, "build", false, "build a live patch for a kernel CVE or advisory, and use no fix that reboots")
 	const prefix = "with --build: "
 	set := pflag.NewFlagSet("build", pflag.ContinueOnError)
 	set.BoolVar(&f.Local, "local", false, prefix+"fix this machine, which has not joined a server (default: if no server is set up)")

@@ -29,7 +29,7 @@ func (f *fixer) runBuild() (done bool, err error) {
 		return false, err
 	}
 	f.plan = *built.Pending
-	f.sayLeft("No remedy now:", f.plan.Left)
+	f.sayLeft("Cannot be fixed now:", f.plan.Left)
 	return true, finish(f.cmd, f.plan, f.verdict())
 }
 

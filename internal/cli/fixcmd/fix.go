@@ -39,7 +39,7 @@ func NewFix() *cobra.Command {
 "afloat need list" shows, such as "reboot" or "restart", or "security" for all security
 updates.
 
-Each host gets its least disruptive remedy: a live patch, a shield, a package update
+Each host gets the least disruptive fix: a live patch, a shield, a package update
 with its restarts, a restart alone, or a reboot. The checks, exclusions, restart rules
 and limits of its stored policies apply. Their schedules and windows do not.
 
@@ -138,7 +138,7 @@ func (f *fixer) sayPlan() {
 	for _, s := range p.Steps {
 		f.sayStep(s)
 	}
-	f.sayLeft("No remedy now:", p.Left)
+	f.sayLeft("Cannot be fixed now:", p.Left)
 	if p.Others > 0 {
 		f.say("%s in another state %s left alone.", fleet.Count(p.Others), humanize.Plural(p.Others, "is", "are"))
 	}

@@ -24,7 +24,7 @@ from the list, a package, or the ID of a rollout for all of its blocks. The next
 policy then installs the version again; "afloat fix" does so now.
 
 A version that is only suspected needs no unblock: the next run tries it again by itself,
-up to three times. The list gives the proof of each block, and the next try of each suspect.`,
+up to three times. The list gives the proof of each block, and when it is tried again.`,
 		Example: `  afloat unblock
   afloat unblock nginx --reason "the health check itself was broken"
   afloat unblock sudo --select name=web-1`}

@@ -41,7 +41,7 @@ func (l *eventLog) show(d api.RolloutDetail) {
 	l.noted = ""
 	r := d.Rollout
 	if l.last.ID == "" {
-		l.say("rollout %s: target %q on %s in %s", r.ID, humanize.Target(r.Target), hostsToChange(r), humanize.Count(len(r.Waves), "wave"))
+		l.say("rollout %s: change %q on %s in %s", r.ID, humanize.Target(r.Target), hostsToChange(r), humanize.Count(len(r.Waves), "wave"))
 	} else if r.State == api.RolloutRunning {
 		l.state(r)
 	}

@@ -127,7 +127,7 @@ func staleLines(all []api.StaleService) (lines []string) {
 
 // addNeeds says whether the host is patched, and what happens next to each fix that it lacks.
 func addNeeds(f *fields, e api.Explanation) {
-	f.add("Standing", strings.TrimSuffix(cmp.Or(string(e.Host.Standing), string(e.Host.Condition))+": "+e.Unknown, ": "))
+	f.add("Patching", strings.TrimSuffix(cmp.Or(string(e.Host.Standing), string(e.Host.Condition))+": "+e.Unknown, ": "))
 	var lines []string
 	next := func(n api.Need) string {
 		if strings.HasPrefix(n.Do, "afloat host explain") {
@@ -141,7 +141,7 @@ func addNeeds(f *fields, e api.Explanation) {
 			lines = append(lines, "  next: "+step)
 		}
 	}
-	f.add("Needs", lines...)
+	f.add("Missing", lines...)
 }
 
 func addCauses(f *fields, e api.Explanation) {
@@ -150,7 +150,7 @@ func addCauses(f *fields, e api.Explanation) {
 		causes = append(causes, api.Cause{Text: text})
 	}
 	if len(causes) == 0 {
-		f.add("Reason", "nothing is blocking the host")
+		f.add("Reason", "the host waits for nothing")
 		return
 	}
 	f.add("Reason", causes[0].Text)

@@ -23,7 +23,7 @@ type hostFilter struct {
 func (f *hostFilter) bind(cmd *cobra.Command) {
 	cmd.Flags().StringVar(&f.sel, "select", "", "only hosts whose labels or facts match, for example env=prod,host.os=debian")
 	cmd.Flags().BoolVar(&f.offline, "offline", false, "only offline hosts; --offline=false lists only online hosts")
-	cmd.Flags().StringSliceVar(&f.standings, "standing", nil, "only hosts with one of these `standings`: fine, scheduled, needs-you, unknown")
+	cmd.Flags().StringSliceVar(&f.standings, "standing", nil, "only hosts with one of these `values` under PATCHING: fine, scheduled, needs-you, unknown")
 	cmd.Flags().StringSliceVar(&f.conditions, "condition", nil, "only hosts in one of these `conditions`: up-to-date, in-need, unknown")
 }
 

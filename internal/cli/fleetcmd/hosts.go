@@ -41,10 +41,12 @@ func newHostsList(socket *string) *cobra.Command {
 		Use: "list", Short: "List the hosts and their state",
 		Long: `List the hosts by name, with the state that each last reported.
 
+PATCHING says whether a host will get patched without you.
+
 "reboot needed" beside a kernel means that the host has a newer kernel installed,
 or that its distribution asks for a reboot after an update.
 
-A live patch is "proven" once it has run for 10 minutes with passing health
+A live patch is "stable" once it has run for 10 minutes with passing health
 checks. It is "foreign" if afloat did not load it.
 
 -o wide adds CLAIMS (labels that the host reports but that are not assigned to
@@ -83,7 +85,7 @@ func listHosts(cmd *cobra.Command, socket string, filter hostFilter) error {
 	if format, ok := cmdutil.ExportFormat(cmd); ok {
 		return export.Hosts(cmd.OutOrStdout(), format, hosts)
 	}
-	t := cmdutil.Table{Head: []string{"NAME", "KERNEL", "LIVE PATCHES", "MODE", "PHASE", "SEEN", "STANDING", "CVES", "LABELS", "REASON", "CLAIMS", "GEN", "ID"}, Rare: []string{"CLAIMS", "GEN", "ID"}}
+	t := cmdutil.Table{Head: []string{"NAME", "KERNEL", "LIVE PATCHES", "MODE", "PHASE", "SEEN", "PATCHING", "CVES", "LABELS", "REASON", "CLAIMS", "GEN", "ID"}, Rare: []string{"CLAIMS", "GEN", "ID"}}
 	for _, h := range hosts {
 		t.Add(hostRow(h, cmdutil.Now())...)
 	}
@@ -173,7 +175,7 @@ func livePatches(h api.Host) string {
 		case p.Partial != "":
 			s += " (partial)"
 		case p.Proven:
-			s += " (proven)"
+			s += " (stable)"
 		}
 		if p.Bundle == "" && vendor.Level != "" && vendors.Name(vendor.Name).Owns(p.Name) {
 			continue

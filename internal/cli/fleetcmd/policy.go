@@ -57,7 +57,7 @@ fleet, run "afloat rollout plan". For a schedule, it prints the next five runs.`
 				if !p.Select.All() {
 					who = "hosts with " + p.Select.String()
 				}
-				if _, err := fmt.Fprintf(output.Messages(cmd), "%s is a valid policy: target %q, for %s\n", file, p.Target, who); err != nil {
+				if _, err := fmt.Fprintf(output.Messages(cmd), "%s is a valid policy: change %q, for %s\n", file, p.Target, who); err != nil {
 					return err
 				}
 				runs := p.Runs(p.Schedule.Next(cmdutil.Now()))

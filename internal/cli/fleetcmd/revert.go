@@ -84,14 +84,14 @@ func tellReverted(cmd *cobra.Command, r api.Rollout, preview api.RevertPreview) 
 	var text string
 	switch kind, _, _ := strings.Cut(r.Target, " "); {
 	case !tookAny(r) && len(preview.Blocks) == 0:
-		text = fmt.Sprintf("no host had received target %q, so nothing is reverted or blocked\n", r.Target)
+		text = fmt.Sprintf("no host had received change %q, so nothing is reverted or blocked\n", r.Target)
 	case preview.Rollout != "" && len(preview.Blocks) == 0:
 	case kind == string(wire.ActionPackages): // the block is on the frozen versions, not on the target
 		text = fmt.Sprintf("each of its updates is now blocked until it has a newer version; to keep only the culprit blocked, run \"afloat rollout revert %[1]s --package NAME --reason WHY\"; to roll all out again, run \"afloat unblock %[1]s --reason WHY\"\n", r.ID)
 	default:
 		n := len(preview.Blocks)
 		text = fmt.Sprintf("%s %s now blocked; to unblock, run \"afloat unblock %s --reason WHY\"\n",
-			cmp.Or(humanize.List(preview.Blocks, 3, n), fmt.Sprintf("target %q", r.Target)), humanize.Plural(max(n, 1), "is", "are"), r.ID)
+			cmp.Or(humanize.List(preview.Blocks, 3, n), fmt.Sprintf("change %q", r.Target)), humanize.Plural(max(n, 1), "is", "are"), r.ID)
 	}
 	_, err := io.WriteString(output.Messages(cmd), text)
 	return err

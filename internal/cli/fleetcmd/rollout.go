@@ -25,7 +25,7 @@ func NewRollout() *cobra.Command {
 	cmd := &cobra.Command{Use: "rollout", Short: "Start, follow and control rollouts",
 		Long: `Start, follow and control rollouts.
 
-A rollout applies one change, its target, to the selected hosts in waves. The
+A rollout applies one change to the selected hosts in waves. The
 gate watches each wave, and holds or reverts the rollout if hosts are harmed.
 Name a rollout by its ID, such as r1, or by the name in its policy. The name of a
 stored policy means its current or latest rollout, except for a revert.`,
@@ -50,7 +50,7 @@ finished keeps its state and counts, and stops taking late hosts.
 
 A revert that is under way is called off. The hosts that it has not reached keep
 the change, and the version stays blocked until you run "afloat unblock".`
-	revertHelp = `End a rollout, and return its hosts to their previous state. The target is then
+	revertHelp = `End a rollout, and return its hosts to their previous state. The change is then
 blocked for new and running rollouts until you run "afloat unblock ROLLOUT".
 The command names the packages, the services that restart, the fixes that are lost,
 any data store, and the other rollouts and hosts that have the same version. To see
@@ -59,7 +59,7 @@ them first, use --dry-run.
 One healthy host of each peer group goes first, and must pass its checks. Use
 "afloat rollout pause", "resume" and "abort" to control the revert.
 
-A revert takes back only what this rollout applied. If hosts keep the target because
+A revert takes back only what this rollout applied. If hosts keep the change because
 another rollout applied it, the error names that rollout and the exit code is 1.
 This rollout's own changes are still reverted.
 
@@ -139,7 +139,7 @@ func TellStarted(w io.Writer, r api.Rollout) error {
 			notes += line + "\n"
 		}
 	}
-	_, err := fmt.Fprintf(w, "rollout %s started: target %q on %s in %s\n%sto follow it, run \"afloat rollout watch %s\"\n",
+	_, err := fmt.Fprintf(w, "rollout %s started: change %q on %s in %s\n%sto follow it, run \"afloat rollout watch %s\"\n",
 		r.ID, r.Target, hostsToChange(r), humanize.Count(len(r.Waves), "wave"), notes, r.ID)
 	return err
 }
@@ -165,7 +165,7 @@ func newRolloutList(socket *string) *cobra.Command {
 		Long: `List active rollouts, then ended ones, newest first.
 
 PROGRESS counts the changed hosts among those that needed the change, or its revert.
-COVERAGE counts all hosts that have the change now, or a newer one that includes it.
+IN PLACE counts all hosts that have the change now, or a newer one that includes it.
 
 Archived rollouts are omitted; --retired lists them. A rollout is archived once it
 can no longer affect any host, for example when newer ones have replaced it.`,
@@ -199,7 +199,7 @@ can no longer affect any host, for example when newer ones have replaced it.`,
 }
 
 func rolloutTable(all []api.Rollout) cmdutil.Table {
-	t := cmdutil.Table{Head: []string{"ID", "NAME", "TARGET", "STATE", "PROGRESS", "HOSTS", "COVERAGE", "STARTED", "REASON"}}
+	t := cmdutil.Table{Head: []string{"ID", "NAME", "CHANGE", "STATE", "PROGRESS", "HOSTS", "IN PLACE", "STARTED", "REASON"}}
 	for _, r := range all {
 		progress, coverage := view.ChangedBy(r), "-"
 		if progress.Undo {
@@ -254,7 +254,7 @@ the service's log.
 versions and a table of hosts.
 
 A finished rollout keeps the counts that it ended with, except that an incomplete
-one becomes complete once all its hosts have the change. Coverage says which hosts
+one becomes complete once all its hosts have the change. "In place" says which hosts
 have it now. An aborted or reverted rollout lists up to 1,000 of the hosts that it
 never started.
 
@@ -362,7 +362,7 @@ func keepers(cmd *cobra.Command, c *api.Client, r api.Rollout) error {
 			have = append(have, h.Name)
 		}
 	}
-	_, err = fmt.Fprintf(output.Messages(cmd), "target %q stays on %s: %s\nto revert it, run \"afloat rollout revert %s\"\n", r.Target, humanize.Count(len(have), "host"), humanize.List(have, 3, len(have)), r.ID)
+	_, err = fmt.Fprintf(output.Messages(cmd), "change %q stays on %s: %s\nto revert it, run \"afloat rollout revert %s\"\n", r.Target, humanize.Count(len(have), "host"), humanize.List(have, 3, len(have)), r.ID)
 	return err
 }
 

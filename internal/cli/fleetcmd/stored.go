@@ -36,7 +36,7 @@ func newPolicyList() *cobra.Command {
 		if err != nil {
 			return err
 		}
-		t := cmdutil.Table{Head: []string{"NAME", "TARGET", "SCHEDULE", "STATE", "LAST RUN", "NEXT RUN", "REASON"}}
+		t := cmdutil.Table{Head: []string{"NAME", "CHANGE", "SCHEDULE", "STATE", "LAST RUN", "NEXT RUN", "REASON"}}
 		for _, p := range all {
 			next := ""
 			if !p.Next.IsZero() {
@@ -58,7 +58,7 @@ func newPolicyShow() *cobra.Command {
 			return err
 		}
 		var f fields
-		f.add("Policy", p.Name+", target: "+p.Target)
+		f.add("Policy", p.Name+", change: "+p.Target)
 		f.add("State", view.PolicyState(p))
 		f.add("Reason", reasonsOf(p)...)
 		f.add("Schedule", scheduleOf(p)+"; "+nextRun(p))

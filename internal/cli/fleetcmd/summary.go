@@ -37,7 +37,7 @@ func summary(d api.RolloutDetail, now time.Time, verbose bool) []string {
 		waves, groups, warnings = around(waves, current), firstOf(groups, maxGroups, "reason"), firstOf(warnings, maxWarnings, "warning")
 	}
 	var f fields
-	f.add("Rollout", fmt.Sprintf("%s (%s), target: %s", r.ID, r.Name, humanize.Target(r.Target)))
+	f.add("Rollout", fmt.Sprintf("%s (%s), change: %s", r.ID, r.Name, humanize.Target(r.Target)))
 	f.add("State", stateOf(r))
 	why := reasonOf(r)
 	if reason.Code(r.Code) == reason.Operator && r.State != api.RolloutRunning && !wavesOver(r) && why != "" { // recorded as "by NAME: REASON"
@@ -54,7 +54,7 @@ func summary(d api.RolloutDetail, now time.Time, verbose bool) []string {
 	f.add("Result", view.EarlierResult(r))
 	f.add("Waves", waves...)
 	f.add("Hosts", groups...)
-	f.add("Coverage", coverage...)
+	f.add("In place", coverage...)
 	f.add("Updates", append([]string{view.OutcomeCounts(d.Updates)}, obstacles...)...)
 	f.add("Services", serviceLines(r, verbose)...)
 	f.add("Waiting", waitOf(d))

@@ -31,7 +31,7 @@ line for each event. Interrupting the command does not affect the rollout. If th
 stored policy of that name is about to run, the command waits for that rollout.
 
 A held or paused rollout has not ended, so the command keeps waiting. The exit
-code is 0 if every selected host has the target, and 3 otherwise. It is 4 if
+code is 0 if every selected host has the change, and 3 otherwise. It is 4 if
 --timeout passes first.`,
 		Example: `  afloat rollout watch r1
   afloat rollout watch r1 --timeout 2h -o json`,

@@ -37,7 +37,7 @@ func TestPipedWatchPrintsChangesOnly(t *testing.T) {
 	}
 	v.note("gone")
 	v.note("gone")
-	want := `rollout r1: target "live fix" on 2 hosts in 1 wave
+	want := `rollout r1: change "live fix" on 2 hosts in 1 wave
 wave all started (2 hosts)
 web1: applying
 web1: patched
@@ -94,7 +94,7 @@ func TestPipedWatchTellsOfAFailureOnce(t *testing.T) {
 	for _, d := range []api.RolloutDetail{held, reverting, reverted} {
 		v.show(d)
 	}
-	want := `rollout r1: target "live fix" on 2 hosts in 1 wave
+	want := `rollout r1: change "live fix" on 2 hosts in 1 wave
 wave all started (2 hosts)
 web1: failed (the module did not load)
 web2: failed (same reason as web1)

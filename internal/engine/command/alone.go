@@ -21,7 +21,7 @@ func alone(s *state.State, v *inventory.Inventory, c state.Command) string {
 	if most := c.Alone.Of(len(v.ByID)); hosts > most {
 		concerns := "the rollout covers "
 		if len(selects) > 1 {
-			concerns = "this operator's rollouts of the target cover "
+			concerns = "this operator's rollouts of the change cover "
 		}
 		why := fmt.Sprintf(concerns+"%s (limit for one operator: %s), so it needs approval: a second operator, not %s, must resume it",
 			humanize.Count(hosts, "host"), amount(c.Alone, most), c.By)

@@ -29,7 +29,7 @@ func (a *attempt) announce() state.Record {
 		return state.Record{}
 	}
 	p := a.parsed
-	text := fmt.Sprintf("is scheduled to run at %s (target: %s; hosts: %s)", humanize.Time(p.Schedule.Upcoming(run.Add(-time.Nanosecond))[0]), p.Target, cmp.Or(p.Select.String(), "all"))
+	text := fmt.Sprintf("is scheduled to run at %s (change: %s; hosts: %s)", humanize.Time(p.Schedule.Upcoming(run.Add(-time.Nanosecond))[0]), p.Target, cmp.Or(p.Select.String(), "all"))
 	if why := frozen(p, run); why != "" {
 		text += "; " + why
 	} else if p.Packages.From != "" {

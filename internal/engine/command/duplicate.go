@@ -64,10 +64,10 @@ func checkDuplicate(s *state.State, v *inventory.Inventory, p *policy.Policy, c 
 		if err := checkSelects(v, p.Select); err != nil { // that is the better message
 			return err
 		}
-		other := fmt.Sprintf("rollout %s (target %q, %s)", r.ID, humanize.Target(r.Policy.Target.String()), r.Phase)
+		other := fmt.Sprintf("rollout %s (change %q, %s)", r.ID, humanize.Target(r.Policy.Target.String()), r.Phase)
 		why := fmt.Sprintf("%d of these hosts %s already in %s", common, humanize.Plural(common, "is", "are"), other)
 		if common == 0 {
-			why = other + " is applying the same target to other hosts, and a target has one active rollout at a time"
+			why = other + " is applying the same change to other hosts, and a change has one active rollout at a time"
 		}
 		return &RefusedError{Code: reason.RolloutConflict, Verb: state.Start, Subject: AboutRival, Rival: r.ID, Reason: why,
 			Hint: fmt.Sprintf(`wait with "afloat rollout watch %s", or add --supersede %s to abort it; hosts keep its changes until the new rollout reaches them`, r.ID, r.ID)}

@@ -40,7 +40,7 @@ func Freeze(s *state.State, v *inventory.Inventory, c *state.Command, now time.T
 		return freezeFeed(s, v, c, frozen, now)
 	case p.Target.PerHost():
 		if w := Pending(s, v, p, now); w.Ready+w.Blocked == 0 {
-			return refused(reason.NothingToDo, `run "afloat host explain HOST" to see what a host reports`, fmt.Sprintf("no selected host needs the target %q", p.Target))
+			return refused(reason.NothingToDo, `run "afloat host explain HOST" to see what a host reports`, fmt.Sprintf("no selected host needs the change %q", p.Target))
 		}
 		return nil
 	case p.Target.Action == policy.Vendor:

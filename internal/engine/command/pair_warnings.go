@@ -85,7 +85,7 @@ func checksAfterDrain(v *inventory.Inventory, p *policy.Policy) (warnings []stri
 	conflicts := slices.Sorted(maps.Keys(hosts))
 	for _, conflict := range conflicts[:min(len(conflicts), namesShown)] {
 		names := slices.Sorted(slices.Values(hosts[conflict]))
-		warnings = append(warnings, fmt.Sprintf("warning: %s, so %s would be drained and then set aside unchanged; remove the check, let the hook start the service again, or stop it with rotation.units",
+		warnings = append(warnings, fmt.Sprintf("warning: %s, so %s would be drained and then skipped unchanged; remove the check, let the hook start the service again, or stop it with rotation.units",
 			conflict, humanize.List(names, namesShown, len(names))))
 	}
 	return warnings

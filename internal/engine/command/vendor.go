@@ -23,7 +23,7 @@ func checkVendor(s *state.State, v *inventory.Inventory, p *policy.Policy, now t
 	case w.Blocked > 0:
 		e.Code, e.Reason = reason.TargetUnavailable, "no selected host can take a new level; first reason: "+w.Blocker.Reason
 	default:
-		e.Reason = fmt.Sprintf("nothing to apply: no selected host needs the target %q", p.Target)
+		e.Reason = fmt.Sprintf("nothing to apply: no selected host needs the change %q", p.Target)
 	}
 	return e
 }

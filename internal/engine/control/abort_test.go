@@ -20,7 +20,7 @@ func TestAbortFreesThoseThatSoak(t *testing.T) {
 	l.tick(time.Minute)
 	soaks := l.running(digest('a'))
 	start := state.Command{Verb: state.Start, By: "op", Policy: policyFor("bad", "waves: [{size: 100%}]")}
-	if _, err := l.do(start); err == nil || !strings.Contains(err.Error(), "4 of these hosts are already in rollout r1 (target \"live good\", running)") {
+	if _, err := l.do(start); err == nil || !strings.Contains(err.Error(), "4 of these hosts are already in rollout r1 (change \"live good\", running)") {
 		t.Fatalf("a second patch for the same hosts: %v", err)
 	}
 	start.Supersede = []string{one}

@@ -49,7 +49,7 @@ func TestBatchWaitsForSilentHost(t *testing.T) {
 	}
 	for _, h := range l.ids {
 		if e := explain.Explain(l.s, l.v, h, l.now); e.Phase == "waiting" {
-			if e.Kind != eligible.KindBatch || !strings.Contains(e.Reason, "1 host of the previous batch") || !e.Until.After(l.now) {
+			if e.Kind != eligible.KindBatch || !strings.Contains(e.Reason, "1 host that started earlier") || !e.Until.After(l.now) {
 				t.Errorf("waiting host: %+v", e)
 			}
 			break

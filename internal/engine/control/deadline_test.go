@@ -95,7 +95,7 @@ func TestDeadlineThatCannotBeMet(t *testing.T) {
 			}
 			l.tick(tt.after)
 			o := l.outlook("r1")
-			for _, want := range append(tt.want, "Budgets still apply") {
+			for _, want := range append(tt.want, "Limits still apply") {
 				if !strings.Contains(o.Text(), want) {
 					t.Errorf("%q does not say %q", o.Text(), want)
 				}

@@ -28,7 +28,7 @@ func (e *Terms) uncheckable(h *inventory.HostStatus) *Blocker {
 		b = CannotCheck(h.Report.PolicyChecks)
 	}
 	if f := e.failedChecks(e.s.Decided(h.ID)); b == nil && f != nil && !f.Retry.IsZero() && !f.Repairable(e.Rollout, h.ID) && !e.retriesHost(f.Rollout, f.At, f.Tries) {
-		b = Blocked(KindFailed, "afloat tries again", "set aside: %s", f.Reason).WithCode(reason.HostSetAside)
+		b = Blocked(KindFailed, "afloat tries again", "skipped for now: %s", f.Reason).WithCode(reason.HostSetAside)
 		b.Until = f.Retry
 	}
 	return b

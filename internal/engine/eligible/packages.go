@@ -125,7 +125,7 @@ func (e *Terms) unready(h *state.Host, format packages.Format, set *packages.Set
 		return nil
 	}
 	if a := h.Aside; a != nil && !a.Retry.IsZero() && !replacesMissing(set, format, a.Missing) && !e.othersUnresolved(h) && !e.retriesAside(a) {
-		b := Blocked(KindFailed, "afloat tries again", "set aside: %s", a.Reason).WithCode(reason.HostSetAside)
+		b := Blocked(KindFailed, "afloat tries again", "skipped for now: %s", a.Reason).WithCode(reason.HostSetAside)
 		if b.Until = a.Retry; a.Code == reason.RuleHostDown {
 			b.Reason = "down: " + a.Reason
 		}

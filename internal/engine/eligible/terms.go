@@ -270,7 +270,7 @@ func choose(s *state.State, v *inventory.Inventory, r *rollout.Rollout, id kerne
 // chooseAction is the order of a target that disrupts.
 func chooseAction(s *state.State, r *rollout.Rollout, t policy.Target, id kernel.ID) *choice {
 	if b, bad := s.TargetReverted(t); bad {
-		return &choice{block: Blocked(KindBad, "you allow the target again with \"afloat unblock\", or start a rollout with another target", "%s was reverted by rollout %s: %s", t, b.Rollout, b.Reason).since(b.Rollout, b.At)}
+		return &choice{block: Blocked(KindBad, "you allow the change again with \"afloat unblock\", or start a rollout with another change", "%s was reverted by rollout %s: %s", t, b.Rollout, b.Reason).since(b.Rollout, b.At)}
 	}
 	if forKernel := rulesOf(t.Action).forKernel; forKernel != nil {
 		return forKernel(r, t, id)

@@ -57,7 +57,7 @@ func (w Warning) Text() string {
 	case reason.UnknownOrigin:
 		return "no selected host has packages from " + subjects + " (packages.origins)"
 	case reason.OtherUpdater:
-		return "updates are also installed by " + subjects + ", outside of waves and budgets"
+		return "updates are also installed by " + subjects + ", outside of waves and limits"
 	case reason.CannotDetect:
 		return "the agent cannot read the kernel log, as in a container: the gate sees failed health checks and hosts that go offline, but no kernel faults"
 	}

@@ -40,7 +40,7 @@ func bounds(pol *policy.Policy, hosts []plan.Work, waves []WavePlan, from time.T
 		out = append(out, Bound{Name: "rate", Least: s.All.Sliding(pol.Rate), Why: fmt.Sprintf("%s at a rate of %s", fleet.Count(s.All.Todo), pol.Rate), hides: pol.Rate.Per})
 	}
 	if t := settling(pol, waves); t > 0 {
-		out = append(out, Bound{Name: "batches", Least: s.All.Longest + t, Why: fmt.Sprintf("%s of waiting between batches", humanize.Rounded(t))})
+		out = append(out, Bound{Name: "batches", Least: s.All.Longest + t, Why: fmt.Sprintf("%s of waiting for hosts to report", humanize.Rounded(t))})
 	}
 	for i := range out {
 		out[i].soaked(pol, before(pol, waves), from, s.All.Least)

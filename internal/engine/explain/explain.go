@@ -246,7 +246,7 @@ func (x *Waits) blocker(p *index.Planner, i int32) *eligible.Blocker {
 	}
 	if t.BatchRoom(r, p, w) == 0 {
 		what, until := t.Index.Batch(r, t.Now).Waits(t.Index, r, t.Now)
-		return &eligible.Blocker{Kind: eligible.KindBatch, Code: reason.BatchUnsettled, Reason: what, Frees: "each host of that batch has reported, or counts as crashed", Until: until}
+		return &eligible.Blocker{Kind: eligible.KindBatch, Code: reason.BatchUnsettled, Reason: what, Frees: "each of those hosts has reported, or counts as crashed", Until: until}
 	}
 	return coded(reason.NotStarted, eligible.KindNone, shortly, "the host is next in line")
 }

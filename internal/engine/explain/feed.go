@@ -46,7 +46,7 @@ func FeedNotes(s *state.State, v *inventory.Inventory, p *policy.Policy, now tim
 	notes = append(notes, shieldNotes(s, v, p)...)
 	run := p.ForRun(frozen.Feed)
 	if run.Urgency != p.Urgency {
-		notes = append(notes, "the rollout would be an emergency, with shorter soaks and wider budgets than this plan shows: it "+run.Reason)
+		notes = append(notes, "the rollout would be an emergency, with shorter soaks and wider limits than this plan shows: it "+run.Reason)
 	}
 	return append(notes, Hot(v, run)...)
 }

@@ -74,7 +74,7 @@ func (o Outlook) Text() string {
 	if !o.Ends.IsZero() {
 		fmt.Fprintf(&b, "; the forecast ends at %s", stamp(o.Ends))
 	}
-	return b.String() + ". " + o.Binds + ". Budgets still apply"
+	return b.String() + ". " + o.Binds + ". Limits still apply"
 }
 
 func stamp(t time.Time) string { return humanize.Time(t.UTC()) }

@@ -108,7 +108,7 @@ func stalled(t *index.Moment, r *rollout.Rollout, by *[]fleet.HostID) Stall {
 	case frozen:
 	case full == nil && len(absent) > 0:
 		*by = append(*by, absent...)
-		return Stall{reason.RolloutStalled, fmt.Sprintf("wave %s waits for %s offline or set aside: %s", r.Waves[w].Name,
+		return Stall{reason.RolloutStalled, fmt.Sprintf("wave %s waits for %s offline or skipped for now: %s", r.Waves[w].Name,
 			humanize.Count(len(absent), "host")+humanize.Plural(len(absent), " that is", " that are"), t.Some(absent))}
 	case full == nil && !frees && len(r.Sets) == 0: // the needs of hosts explain a package rollout
 		return unfit

@@ -17,7 +17,7 @@ import (
 
 var revertNotes = map[vendors.Revert]string{
 	vendors.RevertLive:   "a revert is live, without a reboot",
-	vendors.RevertReboot: "a revert needs a reboot, which stays within the budgets and leaves the host without a live patch",
+	vendors.RevertReboot: "a revert needs a reboot, which stays within the limits and leaves the host without a live patch",
 	vendors.RevertNever:  "warning: a revert is not possible, because reboots are not enabled or the vendor no longer offers the current level",
 }
 

@@ -169,7 +169,7 @@ var StopRules = []StopRule{
 		Hold:    "The first host. A canary holds only if unchanged hosts fail too, or none is left to ask, because the others wait for it anyway.",
 		Clear:   "The hold ends when the symptom does, or when an undo has tested it. `afloat rollout resume` continues in spite of it."},
 	{Name: "wave-failures", Rule: RuleFailures, judge: plain(failures),
-		Trigger: "Hosts could not apply the change. A host that fails a package update and is left as it was does not count: it is set aside.",
+		Trigger: "Hosts could not apply the change. A host that fails a package update and is left as it was does not count: it is skipped for now.",
 		Hold:    fmt.Sprintf("More hosts failed in the wave than `waves.failures` (default: %s).", percent(policy.DefaultFailures)),
 		Clear:   "Find the cause with `afloat host explain`. " + clearResume},
 	{Name: "metrics", Rule: RuleMetrics, judge: plain(metrics),

@@ -152,9 +152,9 @@ func (b *batch) Waits(m *Index, r *rollout.Rollout, now time.Time) (what string,
 		}
 	}
 	if silent > 0 {
-		return fmt.Sprintf("waiting for %s of the previous batch to report after patching", fleet.Count(silent)), until
+		return fmt.Sprintf("waiting for %s that started earlier to report after patching", fleet.Count(silent)), until
 	}
-	return fmt.Sprintf("waiting for the previous batch (%s) to run the patch without problems", fleet.Count(b.hosts)), until
+	return fmt.Sprintf("waiting for the hosts that started earlier (%s) to run the patch without problems", fleet.Count(b.hosts)), until
 }
 
 // proof is how long a host must have had the patch before a sign of life

@@ -36,7 +36,7 @@ const (
 	Blocked   Kind = "blocked"              // in the whole fleet, or on the hosts of one policy
 	Failed    Kind = "failed"               // on this host
 	LeftOut   Kind = "left out"             // this host cannot install it
-	SetAside  Kind = "set aside"            // rollouts go on without this host
+	SetAside  Kind = "skipped for now"      // rollouts go on without this host
 	Skipped   Kind = "skipped"              // this host takes no updates
 	Suspended Kind = "suspended"            // its policy does not run
 	Tolerated Kind = "accepted"             // by an operator

@@ -96,7 +96,7 @@ func (s *Situation) otherUpdaters() (all []Concern) {
 		case "dnf-automatic":
 			remedy = `disable the timers that "systemctl list-timers 'dnf*-automatic*'" shows on the host`
 		}
-		all = append(all, Concern{reason.OtherUpdater, name, name + " also installs updates, outside of waves, budgets and blocks; " + remedy})
+		all = append(all, Concern{reason.OtherUpdater, name, name + " also installs updates, outside of waves, limits and blocks; " + remedy})
 	}
 	return all
 }

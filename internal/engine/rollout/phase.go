@@ -51,7 +51,7 @@ var transitions = slices.Concat(
 	enter(Failed, "The host no longer has the target.", Soaking, Done),
 	enter(Failed, "The revert fails.", Reverting),
 	enter(Waiting, "The host is retried, because it went down without evidence of a crash.", Failed),
-	enter(Waiting, "The order has left the host as it was: the host is set aside, or needs no update.", Admitted, Applying, Draining, Performing, Verifying, Warming, Reverting),
+	enter(Waiting, "The order has left the host as it was: the host is skipped for now, or needs no update.", Admitted, Applying, Draining, Performing, Verifying, Warming, Reverting),
 	enter(Reverting, "The rollout is aborted or reverted, or its bundle is withdrawn.", Admitted, Applying, Draining),
 	enter(Reverting, "The rollout is reverted, or its bundle is withdrawn.", Performing, Verifying, Warming, Soaking, Done, Failed),
 	enter(Reverted, "The agent reports the previous state.", Reverting),

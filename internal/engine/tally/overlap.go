@@ -103,7 +103,7 @@ func (o Overlap) Rollouts() string {
 
 // Stays describes what a revert leaves on the hosts.
 func (o Overlap) Stays(t policy.Target) string {
-	return fmt.Sprintf("target %q stays on %s (%s), because %s applied it", t, fleet.Count(o.Kept), o.Names, o.Rollouts())
+	return fmt.Sprintf("change %q stays on %s (%s), because %s applied it", t, fleet.Count(o.Kept), o.Names, o.Rollouts())
 }
 
 // Hint names the commands that remove what a revert leaves.
@@ -117,7 +117,7 @@ func AlreadyApplied(s *state.State, v *inventory.Inventory, p *policy.Policy) []
 	if o.Kept == 0 {
 		return nil
 	}
-	return []string{fmt.Sprintf("%s already applied target %q to %s (%s); reverting the new rollout does not take that back",
+	return []string{fmt.Sprintf("%s already applied change %q to %s (%s); reverting the new rollout does not take that back",
 		o.Rollouts(), p.Target, fleet.Count(o.Kept), o.Names)}
 }
 

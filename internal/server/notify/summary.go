@@ -167,7 +167,7 @@ func (a *Notifier) tellDigest(ctx context.Context, now time.Time) error {
 	m := Message{Event: EventDigest, Text: "in the week of " + monday + ":", Do: "afloat host history --since " + monday, At: now, Key: "digest/" + monday}
 	for _, name := range slices.Sorted(maps.Keys(l.Further)) {
 		s := l.Further[name]
-		m.Text += fmt.Sprintf(" %s of policy %s %s.", humanize.Count(s.Runs, "more run"), name, s)
+		m.Text += fmt.Sprintf(" %s of policy %s %s.", humanize.Count(s.Runs, "more rollout"), name, s)
 		m.Summaries = append(m.Summaries, s)
 	}
 	if len(m.Summaries) > 0 {

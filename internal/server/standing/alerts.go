@@ -174,7 +174,7 @@ func (r *report) alertOf(o *obstacle) api.Alert {
 	case needs.LeftOut:
 		a.Text = fmt.Sprintf("%s cannot be installed on %s: %s; %s", humanize.Count(n, "update"), hosts, updates, detail)
 	case needs.SetAside:
-		what := "rollouts have set aside " + hosts
+		what := "rollouts skip " + hosts + " for now"
 		if o.down {
 			what = hosts + " went down during a change"
 		}

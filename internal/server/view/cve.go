@@ -41,7 +41,7 @@ func (a Against) Verdict() string {
 	case a.Exposed > 0:
 		return text + deadline + " is missed"
 	case spare < 0:
-		return fmt.Sprintf("%s%s is missed by %s: shorten soaks, widen budgets or windows, or use urgency: emergency", text, deadline, humanize.Duration(-spare.Round(time.Second)))
+		return fmt.Sprintf("%s%s is missed by %s: shorten soaks, widen limits or windows, or use urgency: emergency", text, deadline, humanize.Duration(-spare.Round(time.Second)))
 	case spare > 48*time.Hour:
 		spare = spare.Truncate(24 * time.Hour)
 	}

@@ -121,7 +121,7 @@ func PreviewOf(verb api.RolloutVerb, f Facts) Preview {
 func (p *Preview) promote(f Facts) {
 	waves := f.Status.Waves
 	if i := slices.IndexFunc(waves, func(w explain.WaveStatus) bool { return w.State == "waiting" }); i >= 0 && f.Status.Code == reason.RuleWaveApproval {
-		p.Effects = []Effect{effect(waves[i].Goal, "Waiting in wave "+waves[i].Name, "Start as windows and budgets allow")}
+		p.Effects = []Effect{effect(waves[i].Goal, "Waiting in wave "+waves[i].Name, "Start as windows and limits allow")}
 		p.Notes = []string{"This approves wave " + waves[i].Name + ". Later waves keep their approvals."}
 		return
 	}
@@ -170,7 +170,7 @@ func (p *Preview) revert(f Facts, n progress) {
 			humanize.List(f.Blocks, 3, len(f.Blocks)), allow))
 	}
 	if f.Target.Disrupts() && f.Target.Kind().Revert != wire.RevertNever {
-		p.Notes = append(p.Notes, "A revert respects budgets, but not maintenance windows.")
+		p.Notes = append(p.Notes, "A revert respects limits, but not maintenance windows.")
 	}
 }
 
