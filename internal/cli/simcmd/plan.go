@@ -105,7 +105,7 @@ func printPlan(w io.Writer, p *policy.Policy, f view.Plan) error {
 		fmt.Fprintf(w, "warning: %s\nThey start by themselves when the budget allows it; the times below count from then.\n", f.ErrorBudget.Reason)
 	}
 	if len(f.Times) == 0 { // a schedule of empty waves would look like a rollout that takes no time
-		fmt.Fprintf(w, "target %q on %s\n", p.Target, humanize.Count(f.Hosts, "host"))
+		fmt.Fprintf(w, "change %q on %s\n", p.Target, humanize.Count(f.Hosts, "host"))
 		printStandstill(w, f)
 	} else if err := printForecast(w, p, f.Foreseen); err != nil {
 		return err

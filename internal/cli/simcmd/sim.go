@@ -254,7 +254,7 @@ func printRuns(w io.Writer, runs []sim.ScheduledRun) {
 }
 
 func printForecast(w io.Writer, p *policy.Policy, f view.Foreseen) error {
-	fmt.Fprintf(w, "target %q on %s\n", p.Target, humanize.Count(f.Hosts, "host"))
+	fmt.Fprintf(w, "change %q on %s\n", p.Target, humanize.Count(f.Hosts, "host"))
 	care := gate.Care(p, f.Hosts)
 	statistics := care == "" && (!p.Target.Userspace() || p.Gate.OnInconclusive == policy.InconclusiveHold)
 	for _, wave := range f.Waves {
