@@ -50,7 +50,7 @@ once, with the running one as its fallback. The section "standalone" of agent.ya
 selects other updates and allows reboots. An interrupted run is finished by the next.
 
 Exit codes:
-  0  The selected updates are installed, held or blocked earlier, or the host is rebooting
+  0  The selected updates are installed, excluded or blocked earlier, or the host is rebooting
   1  The run could not do its work
   2  An update was undone or is missing, or an allowed reboot could not start; the host is healthy
   3  The host is unhealthy or still drained`,
@@ -80,7 +80,7 @@ Exit codes:
 	f.BoolVar(&u.rebootOnly, "reboot-only", false, "install nothing, and only do a reboot that is needed and allowed")
 	f.BoolVar(&u.resume, "resume", false, "only finish a run that a reboot or a crash has interrupted")
 	f.BoolVar(&u.accept, "accept", false, "accept the host as it is, although it still fails the checks of an earlier run")
-	f.BoolVar(&u.force, "force", false, "update a host that has joined a server, outside its rollouts and budgets")
+	f.BoolVar(&u.force, "force", false, "update a host that has joined a server, outside its rollouts and limits")
 	flags.DurationVar(f, &u.watch, "watch", 0, "keep checking the host for this long after the update, and undo what fails")
 	flags.DurationVar(f, &u.wait, "wait", agent.DefaultWait, waitUsage)
 	cmd.MarkFlagsMutuallyExclusive("dry-run", "resume", "reboot-only")

@@ -86,12 +86,12 @@ func (r *resolver) addOffer(o *offer) {
 		case blocked:
 			r.omit(c.Package, reason.PackageBlocked, fmt.Sprintf("blocked %s (to unblock: %s)", bad.Origin(), r.blocks.AllowCommand(bad.Rollout, release)))
 		case !upgradable:
-			r.omit(c.Package, reason.PackageHeld, "held, or blocked by its own agent, on every host")
+			r.omit(c.Package, reason.PackageHeld, "excluded, or blocked by its own agent, on every host")
 		case !r.promotion.allows(release, false):
 			r.omit(c.Package, reason.PackageUnproven, r.promotion.whyNot(release))
 			r.awaited = append(r.awaited, release.Source())
 		case !pinned && r.fleet.replaced[release]:
-			r.omit(c.Package, reason.PackageTooNew, "another shard has frozen an older version for this run")
+			r.omit(c.Package, reason.PackageTooNew, "another shard has frozen an older version for this rollout")
 		case !pinned && o.ripe.After(r.now) && !r.fleet.has(release):
 			r.omit(c.Package, reason.PackageTooNew, "first seen less than "+humanize.Duration(r.policy.Packages.MinAge)+" ago")
 		default:

@@ -165,7 +165,7 @@ func (r *report) alertOf(o *obstacle) api.Alert {
 			break
 		}
 		if !o.Retried {
-			a.Text += "; to try again, release the host"
+			a.Text += "; to try again, run \"afloat host release\""
 		}
 		a.Step, a.Or = api.StepRelease, []string{attention.Command("afloat host release", o.first, " --reason repaired")}
 		if r.rollouts[o.Rollout] {
@@ -174,7 +174,7 @@ func (r *report) alertOf(o *obstacle) api.Alert {
 	case needs.LeftOut:
 		a.Text = fmt.Sprintf("%s cannot be installed on %s: %s; %s", humanize.Count(n, "update"), hosts, updates, detail)
 	case needs.SetAside:
-		what := "rollouts have set aside " + hosts
+		what := "rollouts skip " + hosts + " for now"
 		if o.down {
 			what = hosts + " went down during a change"
 		}
