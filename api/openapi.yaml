@@ -6026,6 +6026,11 @@ components:
         overdue:
           description: "`overdue` keeps them to the hosts on which it is past its deadline."
           type: boolean
+        started:
+          description: "`started` are rollouts of this fix. Their hosts stay in the plan, although starting has changed their `state`."
+          type: array
+          items:
+            type: string
         boot:
           description: "`boot` makes the subject \"reboot\" apply to the host whose report has this boot ID, whether or not it needs a reboot."
           type: string
