@@ -53,7 +53,7 @@ func hostNeeds(f api.FleetSummary) (alerts []api.Alert) {
 		add(reason.Quarantined, more[0], fmt.Sprintf("%d more %s quarantined", len(more), humanize.Plural(len(more), "host is", "hosts are"))).Host = ""
 	}
 	if f.RevertFailed > 0 {
-		a := add(reason.RevertFailed, f.RevertFailedNames[0], fmt.Sprintf("a revert failed on %s; repair each host, then run \"afloat host release\"", list(f.RevertFailedNames, f.RevertFailed)))
+		a := add(reason.RevertFailed, f.RevertFailedNames[0], fmt.Sprintf("a revert failed on %s; repair each host, then clear its failure", list(f.RevertFailedNames, f.RevertFailed)))
 		a.Step, a.Or = api.StepRelease, []string{release(a.Host)}
 	}
 	if out := f.OutOfRotation; out.Count > 0 {

@@ -32,7 +32,7 @@ rollout r5 (x) is paused | afloat rollout status r5
 rollout r6 (udp) is reverted: 2 crashes | afloat rollout evidence r6
 rollout r1 (restart app.service) has left hosts behind: 2 of 3 done | afloat rollout status r1
 web3 is quarantined, so rollouts skip it: it failed 3 times in a row | afloat host release web3 --reason repaired
-a revert failed on web7; repair each host, then run "afloat host release" | afloat host explain web7
+a revert failed on web7; repair each host, then clear its failure | afloat host explain web7
 12 hosts are offline: db1, db2 and 10 more | afloat host explain db1
 db9 had a kernel oops; reboot it before patching again | afloat host explain db9
 1 host is overdue for a reboot into a fixed kernel | afloat host debt

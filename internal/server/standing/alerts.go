@@ -165,7 +165,7 @@ func (r *report) alertOf(o *obstacle) api.Alert {
 			break
 		}
 		if !o.Retried {
-			a.Text += "; to try again, run \"afloat host release\""
+			a.Text += "; to try again, clear the host's failure"
 		}
 		a.Step, a.Or = api.StepRelease, []string{attention.Command("afloat host release", o.first, " --reason repaired")}
 		if r.rollouts[o.Rollout] {
