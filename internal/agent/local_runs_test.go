@@ -40,7 +40,7 @@ func TestAloneBlocksABadVersionUntilANewerOne(t *testing.T) {
 	l.isAtRest()
 
 	l.restarted = false // time has passed
-	l.ends(l.undo("tool"), alone.Done, "reverted 1 package; blocked tool=2")
+	l.ends(l.undo("tool"), alone.Done, "undid 1 package; blocked tool=2")
 	if _, err := l.command(l.undo("tool")); err == nil {
 		t.Error("an update was undone twice")
 	}
@@ -130,7 +130,7 @@ func TestAloneUndoesALateFailure(t *testing.T) {
 			l.with(func() { l.exits += 2 })
 		}
 	}
-	l.ends(l.update, alone.Incomplete, "updated 2 packages; reverted 1 package; suspects web=2; restarted 1 service")
+	l.ends(l.update, alone.Incomplete, "updated 2 packages; undid 1 package; suspects web=2; restarted 1 service")
 	l.has("1", "")
 	l.isAtRest("web=2")
 }

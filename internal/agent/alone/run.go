@@ -131,7 +131,7 @@ func (r *Run) Summary() string {
 		leftOut += len(l.Packages)
 	}
 	add(len(r.Installed) > 0, "updated "+humanize.Count(len(r.Installed), "package"))
-	add(len(r.Undone) > 0, "reverted "+humanize.Count(len(r.Undone), "package"))
+	add(len(r.Undone) > 0, "undid "+humanize.Count(len(r.Undone), "package"))
 	add(len(blocked) > 0, "blocked "+humanize.List(blocked, 3, len(blocked)))
 	add(len(suspects) > 0, "suspects "+humanize.List(suspects, 3, len(suspects)))
 	add(leftOut > 0, "left out "+humanize.Count(leftOut, "package"))

@@ -63,7 +63,7 @@ Exit codes:
 	var f fixer
 	f.bind(cmd)
 	cmd.Flags().StringVar(&f.req.Select, "select", "", "fix only the hosts that match this `selector`")
-	cmd.Flags().StringVar((*string)(&f.req.State), "state", "", `fix only the hosts on which "afloat need list" shows this state, such as uncovered`)
+	cmd.Flags().Var((*cmdutil.NeedState)(&f.req.State), "state", `fix only the hosts on which "afloat need list" shows this state, such as uncovered`)
 	cmd.Flags().BoolVar(&f.req.Overdue, "overdue", false, "fix only the hosts that are past the deadline")
 	within := flags.Duration(cmd.Flags(), "within", 0, "choose waves and soaks that fix the hosts in this time (default: soaks of 15m)")
 	cmd.Flags().BoolVar(&f.req.Emergency, "emergency", false, emergencyUsage)

@@ -36,7 +36,7 @@ Each missing fix has one of these states, with the value for --state in brackets
   afloat need list CVE-2024-1086`,
 		Args: cobra.MaximumNArgs(1)}
 	cmd.Flags().StringVar(&q.Select, "select", "", "only the hosts that match this `selector`")
-	cmd.Flags().StringVar((*string)(&q.State), "state", "", "only the fixes in this `state`: scheduled, in-progress, blocked (stuck), uncovered or accepted")
+	cmd.Flags().Var((*cmdutil.NeedState)(&q.State), "state", "only the fixes in this `state`: scheduled, in-progress, blocked (stuck), uncovered or accepted")
 	cmd.Flags().StringVar((*string)(&q.Kind), "kind", "", "only the fixes of this `kind`: update, live-patch, reboot or restart")
 	cmd.Flags().BoolVar(&q.Overdue, "overdue", false, "only the fixes that are past their deadline")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {

@@ -16,7 +16,9 @@ import (
 func (s *Snapshot) HostsWith(q api.NeedQuery) map[fleet.HostID]bool {
 	hosts := map[fleet.HostID]bool{}
 	for _, g := range s.evaluate(api.UpdateQuery{}).groups {
-		if slices.ContainsFunc(g.needs, func(n needs.Need) bool { return entryOf(&n).matches(q) && (g.Names(&n, q.Subject) || isAmong(&n, q.Subject)) }) {
+		if slices.ContainsFunc(g.needs, func(n needs.Need) bool {
+			return entryOf(&n).matches(q) && (g.Names(&n, q.Subject) || isAmong(&n, q.Subject))
+		}) {
 			for _, id := range g.ids {
 				hosts[fleet.HostID(id)] = true
 			}

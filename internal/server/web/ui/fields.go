@@ -144,7 +144,7 @@ func layout(kind Kind) []*Section {
 				{ID: "approval", Label: "Approval", Options: []Option{{"", "None"}, {"required", "Required"}}}, {ID: "windows", Label: "Windows", Placeholder: "As the policy", shape: semicolons}}},
 		{ID: "checks", Title: "Health checks", Optional: true, Hint: "Each host must pass these before and after its change. Fill in one field per row.",
 			row: []Field{{ID: "http", Label: "HTTP URL", Placeholder: "http://localhost:8080/healthz"}, {ID: "tcp", Label: "TCP address", Placeholder: "localhost:5432"}, {ID: "unit", Label: "systemd unit", Placeholder: "shop.service"}}},
-		{ID: "budgets", Title: "Budgets", Optional: true, Hint: "Limit the hosts that are out of service in each group, such as a rack.",
+		{ID: "budgets", Title: "Limits by group", Optional: true, Hint: "Limit the hosts that are out of service in each group, such as a rack.",
 			row: []Field{{ID: "select", Label: "Hosts", Placeholder: "All hosts"}, {ID: "groupBy", Label: "Group by"}, {ID: "unavailable", Label: "Out at once"},
 				{ID: "headroom", Label: "Highest load", Placeholder: "No limit"}, {ID: "loadQuery", Label: "Load query", Placeholder: "PromQL"}}},
 		{ID: "debt", Title: "Reboot debt", Optional: true, Hint: "Schedule the reboots that a live patch postpones.", Fields: []*Field{
