@@ -104,7 +104,7 @@ func nearestSource(name string, lists []*packages.Installed) string {
 		}
 	}
 	names := slices.Sorted(maps.Keys(known))
-	if i := slices.IndexFunc(names, func(n string) bool { return strings.EqualFold(n, name) || n == nearest.Bare(name) }); i >= 0 {
+	if i := slices.IndexFunc(names, func(n string) bool { return strings.EqualFold(n, name) }); i >= 0 {
 		return names[i]
 	}
 	if hint := nearest.DidYouMean(name, names); hint != "" {

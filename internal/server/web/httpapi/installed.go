@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/afloat-project/afloat/api"
+	"github.com/afloat-project/afloat/internal/base/nearest"
 	"github.com/afloat-project/afloat/internal/model/audit"
 	"github.com/afloat-project/afloat/internal/model/fleet"
 	"github.com/afloat-project/afloat/internal/model/packages"
@@ -17,7 +18,11 @@ func (o *API) Installed(r *http.Request, _ audit.Actor) (api.PackageSearch, erro
 	name := strings.TrimSpace(r.URL.Query().Get("package"))
 	var invalid error
 	if packages.CheckName(name) != nil {
-		invalid = fmt.Errorf("invalid package %.80q: expected one name without a version or wildcard, such as openssl", name)
+		advice := "such as openssl"
+		if bare := nearest.Bare(name); packages.CheckName(bare) == nil {
+			advice = "such as " + bare
+		}
+		invalid = fmt.Errorf("invalid package %.80q: expected one name without a version, architecture or wildcard, %s", name, advice)
 	}
 	sel, err := fleet.ParseSelector(r.URL.Query().Get("select"))
 	if err := cmp.Or(invalid, err); err != nil {
