@@ -21,6 +21,8 @@ type ForecastInput struct {
 	Updates []PlannedUpdates `json:"updates,omitempty"`
 	// Busy has the hosts that other rollouts are using or have disrupted, by ID.
 	Busy map[string]BusyHost `json:"busy,omitempty"`
+	// Peers has the IDs of the selected hosts that run network services, by the names of those services.
+	Peers map[string][]string `json:"peers,omitempty"`
 }
 
 // PlannedUpdates is a group of hosts that would get the same package updates.

@@ -6306,6 +6306,13 @@ components:
           type: object
           additionalProperties:
             $ref: "#/components/schemas/BusyHost"
+        peers:
+          description: "`peers` has the IDs of the selected hosts that run network services, by the names of those services."
+          type: object
+          additionalProperties:
+            type: array
+            items:
+              type: string
     HeldChange:
       description: HeldChange is what the gate holds in a rollout, and where else that is.
       type: object

@@ -13,6 +13,7 @@ import (
 	"github.com/afloat-project/afloat/internal/engine/state"
 	"github.com/afloat-project/afloat/internal/model/fleet"
 	"github.com/afloat-project/afloat/internal/model/packages"
+	"github.com/afloat-project/afloat/internal/model/peers"
 )
 
 // PlanInput is all that a forecast rests on.
@@ -69,7 +70,7 @@ func (p Plan) Standstill() string {
 	return fleet.Count(p.Left) + " cannot start: " + p.Stuck
 }
 
-// work returns the hosts with their order, canaries and waits. Older servers tell none of those.
+// work returns the hosts with their order, peers, canaries and waits. Older servers tell none of those.
 func (in PlanInput) work() []plan.Work {
 	all, known := work(in.Policy, in.Hosts, in.Takes, in.Took), in.Check.Forecast
 	if known == nil {
@@ -82,8 +83,15 @@ func (in PlanInput) work() []plan.Work {
 			untested[id] = shared
 		}
 	}
+	groupOf := map[string]peers.Group{}
+	for group, ids := range known.Peers {
+		for _, id := range ids {
+			groupOf[id] = peers.Group(group)
+		}
+	}
 	for i := range all {
 		id := in.Hosts[i].ID
+		all[i].Peers = groupOf[id]
 		all[i].Order, all[i].Untested = plan.Order(known.Rollout, fleet.HostID(id)), untested[id]
 		if b, busy := known.Busy[id]; busy {
 			all[i].Busy = &plan.Busy{Back: b.Back, Free: b.Free, Disrupted: b.Disrupted}
@@ -120,7 +128,7 @@ func (in PlanInput) changes(starts []explain.Start) (out []Left) {
 // ForecastInput returns what a forecast of a policy needs from the state.
 func (f Fleet) ForecastInput(p *policy.Policy, limits []*policy.Limits) *api.ForecastInput {
 	course := explain.CourseOf(f.State, f.Inventory, p, limits, f.Now)
-	out := &api.ForecastInput{Rollout: f.State.NextID(), Busy: map[string]api.BusyHost{}}
+	out := &api.ForecastInput{Rollout: f.State.NextID(), Busy: map[string]api.BusyHost{}, Peers: f.PeerGroups(p.Select)}
 	for _, g := range course.Groups {
 		out.Updates = append(out.Updates, api.PlannedUpdates{Platform: api.Platform(g.Untested.Platform), Updates: g.Releases, Untested: g.Untested.Releases, Hosts: HostIDs(g.Hosts)})
 	}
@@ -134,6 +142,17 @@ func (f Fleet) ForecastInput(p *policy.Policy, limits []*policy.Limits) *api.For
 		out.Busy[string(id)] = api.BusyHost{Back: wall(b.Back), Free: wall(b.Free), Disrupted: each(b.Disrupted, wall)}
 	}
 	return out
+}
+
+// PeerGroups returns the value of api.ForecastInput.Peers for some hosts.
+func (f Fleet) PeerGroups(sel fleet.Selector) map[string][]string {
+	groups := map[string][]string{}
+	for _, id := range f.Inventory.Hosts() {
+		if h := f.Inventory.Host(id); h.Peers != "" && sel.Matches(h.Labels) {
+			groups[string(h.Peers)] = append(groups[string(h.Peers)], string(id))
+		}
+	}
+	return groups
 }
 
 // ActionDurations converts how long actions have taken.
