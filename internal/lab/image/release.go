@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/afloat-project/afloat/internal/base/durable"
 	"github.com/afloat-project/afloat/internal/builder/kit"
 )
 
@@ -64,6 +65,17 @@ func (l Lists) update(ctx context.Context) error {
 		return err
 	}
 	defer unlock()
+	if err := l.configure(sources); err != nil {
+		return err
+	}
+	if out, err := exec.CommandContext(ctx, "apt-get", "-c", l.Config(), "-q", "--error-on=any", "update").CombinedOutput(); err != nil {
+		return fmt.Errorf("%w: %s", err, out)
+	}
+	return nil
+}
+
+// configure replaces apt's files whole, because other labs read them without the lock.
+func (l Lists) configure(sources string) error {
 	const config = `Dir::Etc::sourcelist "%[1]s/sources.list";
 Dir::Etc::sourceparts "-";
 Dir::State::lists "%[1]s/lists";
@@ -71,12 +83,9 @@ Dir::State::status "/dev/null";
 Dir::Cache "%[1]s";
 `
 	for path, text := range map[string]string{filepath.Join(l.dir, "sources.list"): sources, l.Config(): fmt.Sprintf(config, l.dir)} {
-		if err := os.WriteFile(path, []byte(text), 0o644); err != nil {
+		if err := durable.Write(path, []byte(text), 0o644); err != nil {
 			return err
 		}
-	}
-	if out, err := exec.CommandContext(ctx, "apt-get", "-c", l.Config(), "-q", "--error-on=any", "update").CombinedOutput(); err != nil {
-		return fmt.Errorf("%w: %s", err, out)
 	}
 	return nil
 }

@@ -1,6 +1,9 @@
 package image
 
 import (
+	"io"
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 )
@@ -29,5 +32,23 @@ func TestRecipeOfARelease(t *testing.T) {
 	}
 	if r.path("d") == (recipe{}).path("d") {
 		t.Error("two releases share an image")
+	}
+}
+
+func TestUpdateLeavesTheSourcesOfAReaderAlone(t *testing.T) {
+	l := Lists{dir: t.TempDir()}
+	if err := l.configure("old\n"); err != nil {
+		t.Fatal(err)
+	}
+	reader, err := os.Open(filepath.Join(l.dir, "sources.list"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer reader.Close()
+	if err := l.configure("new\n"); err != nil {
+		t.Fatal(err)
+	}
+	if got, err := io.ReadAll(reader); err != nil || string(got) != "old\n" {
+		t.Errorf("the file was changed in place: read %q, %v", got, err)
 	}
 }
