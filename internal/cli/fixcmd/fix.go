@@ -211,6 +211,7 @@ func (f *fixer) followRollouts() error {
 			query.Started = append(query.Started, s.Rollout)
 		}
 	}
+	changed := map[string]int{} // hosts, by rollout
 	err := f.follow(func(ctx context.Context) (string, bool, error) {
 		now, err := f.client.PlanFix(ctx, query)
 		if err != nil {
@@ -223,7 +224,7 @@ func (f *fixer) followRollouts() error {
 		f.plan = now
 		for _, r := range rollouts {
 			if i := slices.IndexFunc(started, func(s api.FixStep) bool { return s.Rollout == r.ID }); i >= 0 {
-				troubles[r.ID] = f.noteRollout(r, started[i])
+				troubles[r.ID], changed[r.ID] = f.noteRollout(r, started[i]), r.Have
 			}
 		}
 		total = max(total, f.lacking())
@@ -231,6 +232,11 @@ func (f *fixer) followRollouts() error {
 	})
 	if err != nil {
 		return err
+	}
+	for _, s := range started {
+		if n := changed[s.Rollout]; n > 0 && len(f.plan.Left) > 0 && troubles[s.Rollout] == nil { // a host may have got all but one update
+			f.say("Done on %s: %s.", fleet.Count(n), s.Change)
+		}
 	}
 	f.sayLeft("Not fixed:", f.plan.Left)
 	for _, s := range started {
