@@ -58,6 +58,8 @@ func TestHoldNamesOtherRollouts(t *testing.T) {
 	b.sees("#held", version)
 	b.sees("#failed-hosts", "It runs "+version)
 	b.sees("#failed-hosts", "Revert the rollout if the change is the cause")
+	b.sees("#failed-hosts", "Simulated panic")
+	b.sees("#failed-hosts", "No more hosts start until you resume")
 	b.inspect("crashed-host")
 	b.sees("#also-in-"+other, "and goes on to")
 	b.follow("#also-in-"+other, "Pause")
