@@ -248,6 +248,23 @@ func TestConsistencyOfForecasts(t *testing.T) {
 	t.Logf("forecasts: the largest error is %.1f%%", 100*worst)
 }
 
+// The hosts of a wave with a selector wait for its canary, even if they list no update.
+func TestForecastCountsProbingHosts(t *testing.T) {
+	t.Parallel()
+	for _, webs := range []int{2, 5} {
+		c := checkForecasts(t, forecastFleet{
+			setup: []string{
+				fmt.Sprintf("join web %d env=prod,role=web", webs), "join db 3 env=prod,role=db",
+				`apply {name: main, schedule: "Thu 09:00", target: {packages: security}, unavailable: 100%, waves: [{select: role=web, soak: 30m}, {size: 100%, soak: 5m}]}`,
+			},
+			weeks: [][]string{{"publish openssl 1.1 *", "wait 1h"}, {"publish postgresql 1.2 db-*", "publish rare 1.2 web-2", "wait 1h"}},
+		}, nil)
+		if len(c.wrong) > 0 || c.counts["plans"] != 1 {
+			t.Errorf("%d web hosts, %d plans: %q", webs, c.counts["plans"], c.wrong)
+		}
+	}
+}
+
 func TestForecastChecksHaveAControl(t *testing.T) {
 	t.Parallel()
 	f := generateForecastFleet(1)

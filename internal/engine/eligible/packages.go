@@ -257,7 +257,7 @@ func (e *Terms) chooseUpdates(key updateKey, id fleet.HostID, h *state.Host) *ch
 		return refusal(why)
 	}
 	if len(picked.Install) == 0 && key.probe {
-		picked = chooser.Newest(l, allowed)
+		picked, c.probe = chooser.Newest(l, allowed), true
 	}
 	if len(picked.Install) == 0 {
 		return e.needsNone(l)
@@ -351,6 +351,9 @@ func (o *Task) Set() *packages.Set { return o.set }
 
 // Releases returns the updates that the task installs, sorted.
 func (o *Task) Releases() []packages.Release { return o.releases }
+
+// Probes reports whether the host lists none of the task's updates, so that it will probably install nothing.
+func (o *Task) Probes() bool { return o.probe }
 
 // Untested returns the updates for which the task would make its host the canary.
 func (o *Task) Untested() []packages.Release { return o.trial }

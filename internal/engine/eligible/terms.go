@@ -32,6 +32,7 @@ type Task struct {
 	deferred, first bool
 	// releases are the updates of set, which names only binary packages.
 	releases []packages.Release
+	probe    bool
 }
 
 // Terms say which hosts may get what from one rollout.

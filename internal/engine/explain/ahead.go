@@ -74,16 +74,16 @@ func (a Start) Before(b Start) bool { return a.Back < b.Back }
 // Ahead plays a policy on hosts from a time on. Its cost is that of the
 // planner: a turn per moment at which something changes.
 func Ahead(pol *policy.Policy, hosts []plan.Work, from time.Time) Forecast {
-	return aheadBeside(pol, hosts, plan.Others{}, 0, from)
+	return aheadBeside(pol, hosts, plan.Others{}, waits{addProbes: true}, from)
 }
 
-// aheadBeside is Ahead for one shard of a fleet. soaked is the longest soak of the waves that are over.
-func aheadBeside(pol *policy.Policy, hosts []plan.Work, others plan.Others, soaked time.Duration, from time.Time) Forecast {
-	run := &ahead{p: plan.New(pol), pol: pol, hosts: hosts, from: from}
+// aheadBeside is Ahead for one shard of a fleet, or for a rollout that has started.
+func aheadBeside(pol *policy.Policy, hosts []plan.Work, others plan.Others, initial waits, from time.Time) Forecast {
+	run := &ahead{p: plan.New(pol), pol: pol, hosts: hosts, from: from, waits: initial}
 	run.p.Beside(others)
 	run.need = gate.Needed(pol.Gate)
 	run.p.Grow(len(hosts))
-	run.waits = waits{groups: map[*plan.Untested]*canaryGroup{}, untested: map[platformUpdate][]*canaryGroup{}, soak: soaked}
+	run.groups, run.untested = map[*plan.Untested]*canaryGroup{}, map[platformUpdate][]*canaryGroup{}
 	for i := range hosts {
 		run.add(int32(i))
 	}
@@ -125,7 +125,7 @@ func (a *ahead) play() {
 		}
 		plan.Hosts = n
 		if n > 0 || ok && soaksEmpty(a.p, w) { // otherwise it is over at once
-			a.now += spec.Soak
+			a.now = max(a.now, a.probesEnd(w)) + spec.Soak
 			if why := a.ends(w); ok && why != "" {
 				ok, a.f.Left = false, a.p.Fit()-len(a.f.Times)
 				a.f.Stuck, a.f.StuckCode = why, gate.CodeOf(gate.RuleInconclusive)

@@ -21,6 +21,10 @@ type waits struct {
 	wakes    heap.Heap[wake]
 	// soak is the longest soak of the waves so far: see rollout.Rollout.CanarySoak.
 	soak time.Duration
+	// tested is when all canaries so far have soaked.
+	tested time.Duration
+	// addProbes is set before a rollout starts. Only afterwards do the hosts that probe have work: see probesEnd.
+	addProbes bool
 }
 
 type platformUpdate struct {
@@ -135,6 +139,7 @@ func (a *ahead) beginTrial(h *plan.Work) {
 	}
 	a.f.Canaries++
 	passes := a.now + h.Takes + min(a.soak, rollout.MaxCanarySoak)
+	a.tested = max(a.tested, passes)
 	for _, release := range h.Untested.Releases {
 		key := platformUpdate{h.Untested.Platform.Major(), release}
 		for _, g := range a.untested[key] {
@@ -147,6 +152,15 @@ func (a *ahead) beginTrial(h *plan.Work) {
 		}
 		delete(a.untested, key)
 	}
+}
+
+// probesEnd returns when the hosts of wave w that list no update are through, or 0 if the wave leaves them alone.
+// A wave with a selector asks them for the whole set on behalf of later waves, so they wait for its canaries.
+func (a *ahead) probesEnd(w int) time.Duration {
+	if had, _ := a.p.Idle(w); !a.addProbes || had == 0 || a.pol.Waves[w].Select == nil || w == len(a.pol.Waves)-1 {
+		return 0
+	}
+	return a.tested
 }
 
 // lacksTesters reports whether wave w, which took no host, would keep later waves waiting for one of its own.

@@ -135,7 +135,7 @@ func (c *RestCopy) add(t *index.Moment, r *rollout.Rollout, part []fleet.HostID,
 			Condition: plan.Condition{Harmless: task != nil && !task.Disrupts(), Failing: !x.Acting && t.Failure(x).Lasts(), Ordered: x.TakenOut(), Peers: x.Status.Peers}}
 		work.Unfit = state == plan.Unfit && p.Blocks[i].Kind != eligible.KindBad
 		g := c.finder.group(task)
-		if g != nil {
+		if g != nil && !task.Probes() { // a probe waits for canaries, but tests nothing
 			work.Untested = &g.Untested
 		}
 		work.Busy = c.finder.busy(x.Status, x.Decided, g)
@@ -225,7 +225,7 @@ func (x Rest) ETA(now time.Time) ETA {
 	if len(x.pol.Waves) == 0 {
 		return out
 	}
-	f := aheadBeside(x.pol, x.work, x.others, x.soaked, from)
+	f := aheadBeside(x.pol, x.work, x.others, waits{soak: x.soaked}, from)
 	out.Done, out.Over, out.Stuck, out.Left = from.Add(f.Done), from.Add(f.Over), f.Stuck, f.Left
 	if len(f.Bounds) > 0 {
 		out.Least, out.Binds = from.Add(f.Bounds[0].Least), f.Bounds[0].Why
