@@ -206,8 +206,8 @@ func (f *fixer) start() error {
 func (f *fixer) followRollouts() error {
 	started, total, troubles := f.plan.Steps, f.lacking(), map[string]error{}
 	query := api.FixRequest{Subject: f.req.Subject, Select: f.req.Select, LiveOnly: f.req.LiveOnly, Boot: f.req.Boot, State: f.req.State, Overdue: f.req.Overdue}
-	for _, s := range started {
-		if query.State != "" || query.Overdue { // older servers know neither these nor Started
+	if query.State != "" || query.Overdue { // older servers know neither these nor Started
+		for _, s := range started {
 			query.Started = append(query.Started, s.Rollout)
 		}
 	}
@@ -224,7 +224,7 @@ func (f *fixer) followRollouts() error {
 		f.plan = now
 		for _, r := range rollouts {
 			if i := slices.IndexFunc(started, func(s api.FixStep) bool { return s.Rollout == r.ID }); i >= 0 {
-				troubles[r.ID], changed[r.ID] = f.noteRollout(r, started[i]), r.Have
+				troubles[r.ID], changed[r.ID] = f.noteRollout(r, started[i]), r.Have-r.Unchanged
 			}
 		}
 		total = max(total, f.lacking())

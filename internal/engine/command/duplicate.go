@@ -40,18 +40,12 @@ func duplicates(p *policy.Policy, r *rollout.Rollout, scheduled bool) (onCommonH
 	if p.Fix != nil && t.Action == policy.Packages && r.Policy.Fix == nil { // its hosts need not wait for their wave of that rollout
 		return false, false
 	}
-	if p.Fix != nil && t.Action == policy.Packages && onlySoaks(r) { // it has taken its hosts, so newer updates need a new fix
+	if p.Fix != nil && t.Action == policy.Packages && r.OnlySoaks() { // it has taken its hosts, so newer updates need a new fix
 		return false, false
 	}
 	overlaps := t.Action == other.Action && (t.Name == other.Name || t.Kind().Result == wire.Exclusive)
 	overtakes := emergency && (t != other || r.Policy.Urgency != policy.Emergency)
 	return overlaps && !overtakes, named
-}
-
-// onlySoaks reports whether the last soak is all that remains of a rollout.
-func onlySoaks(r *rollout.Rollout) bool {
-	last := len(r.Policy.Waves) - 1
-	return !r.Stopped() && last < len(r.Waves) && !r.Waves[last].Soaking.IsZero()
 }
 
 // checkDuplicate refuses such a start, unless it supersedes the other rollout.

@@ -62,6 +62,12 @@ type WaveResult struct {
 // Stopped reports whether the rollout is paused or has a hold.
 func (r *Rollout) Stopped() bool { return r.Phase == PhasePaused || r.Hold.Rule != "" }
 
+// OnlySoaks reports whether the last soak is all that remains of the rollout.
+func (r *Rollout) OnlySoaks() bool {
+	last := len(r.Policy.Waves) - 1
+	return !r.Stopped() && last < len(r.Waves) && !r.Waves[last].Soaking.IsZero()
+}
+
 // PastItsWaves reports whether the rollout has ended, also if it was paused or resumed afterwards.
 func (r *Rollout) PastItsWaves() bool {
 	return r.Phase == PhaseComplete || r.Phase.Ending() || r.Result != nil || r.Over(len(r.Policy.Waves)-1)

@@ -89,8 +89,7 @@ func (p *planner) continueLivePatch(s *step) {
 		if !p.repeats(u) || r.Policy.Target.Action != policy.Live || r.Stopped() {
 			continue
 		}
-		lastSoak := !r.Waves[len(r.Waves)-1].Soaking.IsZero()
-		if lastSoak || r.Policy.Select.Narrows(p.Select) {
+		if r.OnlySoaks() || r.Policy.Select.Narrows(p.Select) {
 			s.out.Supersedes, s.hosts, u.hosts = append(s.out.Supersedes, r.ID), append(s.hosts, u.hosts...), nil
 		}
 	}
