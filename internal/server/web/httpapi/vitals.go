@@ -57,9 +57,25 @@ func (o *API) lookAtMachine(ctx context.Context, v *api.Diagnostics) {
 
 // lookAtTrail measures how long it takes until the audit trail has all that was done so far.
 func (o *API) lookAtTrail(ctx context.Context, v *api.Diagnostics) {
+	measureAudit(ctx, v, func() error {
+		_, err := o.server.Audit(ctx, o.server.AuditHead().Seq, 1)
+		return err
+	})
+}
+
+// measureAudit records how long read takes. It stops waiting when ctx ends, which read may not:
+// the head is locked during a write, and the NATS client retries a read until the cluster answers.
+func measureAudit(ctx context.Context, v *api.Diagnostics, read func() error) {
 	begun := time.Now()
-	if _, err := o.server.Audit(ctx, o.server.AuditHead().Seq, 1); err != nil {
-		v.Behind = err.Error()
+	done := make(chan error, 1)
+	go func() { done <- read() }()
+	select {
+	case err := <-done:
+		if err != nil {
+			v.Behind = err.Error()
+		}
+	case <-ctx.Done():
+		v.Behind = fmt.Sprintf("the store did not respond within %s", vitalsLimit)
 	}
 	v.BehindS = time.Since(begun).Seconds()
 }
