@@ -9,8 +9,6 @@ import (
 	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nats.go/jetstream"
 	"github.com/nats-io/nuid"
-
-	"github.com/afloat-project/afloat/internal/base/wait"
 )
 
 // Log is an append-only stream. Sequences run from 1 without gaps; Trim, which
@@ -130,93 +128,6 @@ func (l *Log) holds(ctx context.Context, seq uint64, id string) (bool, error) {
 		return false, fmt.Errorf("read back entry %d: %w", seq, err)
 	}
 	return msg.Header.Get(nats.MsgIdHdr) == id, nil
-}
-
-// replayBatch is how many entries are asked for at a time.
-const replayBatch = 256
-
-// Replay calls each for every entry after sequence `after`, in order, up to
-// the entry that is the newest when it begins. A gap is an error: an
-// incomplete history must not be acted on.
-func (l *Log) Replay(ctx context.Context, after uint64, each func(seq uint64, data []byte) error) error {
-	info, err := l.stream.Info(ctx)
-	if err != nil {
-		return fmt.Errorf("replay log: %w", err)
-	}
-	last := info.State.LastSeq
-	if after < last && info.State.FirstSeq > after+1 {
-		return fmt.Errorf("replay log after entry %d: the log starts at %d: %w", after, info.State.FirstSeq, ErrLost)
-	}
-	if after > last {
-		return fmt.Errorf("replay log after %d: it ends at %d: its tail is lost: %w", after, last, ErrLost)
-	}
-	if after == last {
-		return nil
-	}
-	for next, silent := after+1, 0; next <= last; {
-		n, err := l.replaySome(ctx, next, last, each)
-		switch {
-		case errors.Is(err, nats.ErrNoResponders) && silent < replayTries: // the cluster chooses who answers
-			silent++
-			err = wait.Sleep(ctx, replayPause)
-		case err == nil && n == 0:
-			err = fmt.Errorf("entry %d of %d did not arrive: %w", next, last, ErrLost)
-		}
-		if err != nil {
-			return fmt.Errorf("replay log: %w", err)
-		}
-		next += n
-	}
-	return nil
-}
-
-const (
-	replayTries = 50
-	replayPause = 200 * time.Millisecond
-)
-
-// replaySome replays entries until the last or until something fails, and says how many came.
-func (l *Log) replaySome(ctx context.Context, next, last uint64, each func(uint64, []byte) error) (came uint64, err error) {
-	consumer, err := l.stream.OrderedConsumer(ctx, jetstream.OrderedConsumerConfig{
-		DeliverPolicy: jetstream.DeliverByStartSequencePolicy, OptStartSeq: next,
-		InactiveThreshold: opLimit,
-	})
-	for err == nil && next+came <= last {
-		var n int
-		n, err = replayPart(consumer, next+came, min(replayBatch, int(last-next-came+1)), each)
-		if came += uint64(n); n == 0 {
-			break
-		}
-	}
-	return came, err
-}
-
-func replayPart(c jetstream.Consumer, next uint64, limit int, each func(uint64, []byte) error) (int, error) {
-	batch, err := c.Fetch(limit, jetstream.FetchMaxWait(opLimit))
-	if err != nil {
-		return 0, err
-	}
-	n := 0
-	var failure error
-	for msg := range batch.Messages() {
-		if failure != nil {
-			continue // drain, so that the fetch ends
-		}
-		failure = replayOne(msg, next+uint64(n), each)
-		n++
-	}
-	return n, errors.Join(failure, batch.Error())
-}
-
-func replayOne(msg jetstream.Msg, want uint64, each func(uint64, []byte) error) error {
-	meta, err := msg.Metadata()
-	if err != nil {
-		return err
-	}
-	if meta.Sequence.Stream != want {
-		return fmt.Errorf("entry %d is missing, the next one is %d: %w", want, meta.Sequence.Stream, ErrLost)
-	}
-	return each(want, msg.Data())
 }
 
 // Trim drops the entries up to a sequence, which must not be the last. The stream
