@@ -4,13 +4,16 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"github.com/afloat-project/afloat/internal/base/task"
-	"github.com/afloat-project/afloat/internal/server/statedir"
+	"log/slog"
+	"runtime/pprof"
+	"strings"
 	"sync"
 	"time"
 
 	"github.com/afloat-project/afloat/internal/base/humanize"
+	"github.com/afloat-project/afloat/internal/base/task"
 	"github.com/afloat-project/afloat/internal/server"
+	"github.com/afloat-project/afloat/internal/server/statedir"
 	"github.com/afloat-project/afloat/internal/server/web"
 )
 
@@ -62,7 +65,7 @@ func serve(ctx context.Context, s *server.Server, listen web.Config, announce fu
 		s.Close()
 		done <- err
 	}()
-	return awaitEnd(s.Ending(), done, endLimit)
+	return awaitEnd(s.Ending(), done, endLimit, listen.Log)
 }
 
 const (
@@ -100,7 +103,7 @@ func (e forcedExitError) Unwrap() error { return e.error }
 // hangs: systemd starts the next one only after that.
 const endLimit = 15 * time.Second
 
-func awaitEnd(ending, done <-chan error, limit time.Duration) error {
+func awaitEnd(ending, done <-chan error, limit time.Duration, log *slog.Logger) error {
 	var cause error
 	select {
 	case err := <-done:
@@ -111,6 +114,9 @@ func awaitEnd(ending, done <-chan error, limit time.Duration) error {
 	case err := <-done:
 		return err
 	case <-time.After(limit):
+		var stacks strings.Builder
+		_ = pprof.Lookup("goroutine").WriteTo(&stacks, 1) // a builder does not fail
+		log.Error("the shutdown hangs; include this entry in a bug report", "goroutines", stacks.String())
 		return forcedExitError{fmt.Errorf("forced exit: the server did not shut down within %s: %w", humanize.Duration(limit), cause)}
 	}
 }
