@@ -3,6 +3,7 @@
 # minutes  estimated duration beside another step on two cores; the longest step starts first
 # limit    time limit, such as 90m; the default is 15 minutes more than three times the estimate
 # alone    the step needs a quiet machine, or keeps both cores busy
+# cpu      share of the processor in percent of one core (default: 100); running steps add up to at most 260
 # lock     steps with the same lock do not overlap
 # needs    set-up steps, which run first, once, and in the order of this file
 # outputs  files of a set-up step; a resumed run does not repeat the step while they are unchanged
@@ -94,6 +95,7 @@ steps:
     covers: [crash evidence]
   - name: kexec
     minutes: 30
+    cpu: 150
     needs: [system, packages, kit]
     tests: {test/full: [TestKexecUpdate, TestKexecFailures]}
     covers: [kexec, "firmware sample before kexec, planned ways to reboot, downtime saved", "Debian 13, x86-64 / package updates"]
@@ -124,11 +126,13 @@ steps:
     covers: [the self-test, package updates, "Debian 11, x86-64 / package updates"]
   - name: selection
     minutes: 3
+    cpu: 60
     needs: [system, packages]
     tests: {test/full: [TestPackagesSelection, TestPackagesPromotion, TestPackagesRefresh]}
     covers: ["selecting updates by severity, advisory or CVE", promotion from staging, refreshing package lists on request]
   - name: hooks
     minutes: 3
+    cpu: 60
     needs: [system, packages]
     tests: {test/full: [TestHooksAndSnapshots, TestCloudinit, TestPackagesPolicyCheckSkips]}
     covers: [hooks, joining, checks in the policy]
@@ -152,6 +156,7 @@ steps:
     covers: [warm]
   - name: database-pair
     minutes: 4
+    cpu: 60
     needs: [system, packages]
     tests: {test/full: [TestStackPair]}
     covers: [order for pairs, draining]
@@ -167,6 +172,7 @@ steps:
     tests: {test/full: [TestWayBackOldVersionFails, TestWayBackMariaDBAcrossSeries]}
   - name: one-port # Squid and nginx
     minutes: 1
+    cpu: 60
     lock: port-443
     needs: [system, packages]
     tests: {test/full: [TestOneportSquid, TestOneportNginx]}
@@ -196,6 +202,7 @@ steps:
     covers: [package updates]
   - name: drain # HAProxy and etcd
     minutes: 1
+    cpu: 60
     needs: [system]
     tests: {internal/host/drain: [TestNoRequestFails, TestEtcdExample]}
     covers: [draining]
@@ -231,6 +238,7 @@ steps:
     covers: [scanners]
   - name: shards # on a NATS cluster
     minutes: 3
+    cpu: 60
     env: AFLOAT_SHARDS=20
     tests: {test/attack: [TestShards/packages, TestShards/control]}
     covers: [package updates across shards, storage]
@@ -254,6 +262,7 @@ steps:
     tests: {test/full: [TestLocalUsers]}
   - name: power
     minutes: 15
+    cpu: 60
     needs: [system]
     env: AFLOAT_POWER=100
     tests: {test/power: [all]}

@@ -5,25 +5,27 @@ import (
 	"slices"
 )
 
-const lanes = 2
+// capacity is the processor time that running steps may claim, in percent of one core. It is more than
+// two cores have, because every step waits at times: a step that mostly waits fits beside two others.
+const capacity = 260
 
 // queue decides which step starts next.
 type queue struct{ waiting, running []step }
 
 // newQueue puts the steps that run alone last, when the others have built their images.
-// Within each group the longest goes first, so that the lanes end together.
+// Within each group the longest goes first, so that no long step runs by itself at the end.
 func newQueue(steps []step) *queue {
 	return &queue{waiting: slices.SortedStableFunc(slices.Values(steps), func(a, b step) int {
-		return cmp.Or(cmp.Compare(a.width(), b.width()), cmp.Compare(b.Minutes, a.Minutes))
+		return cmp.Or(cmp.Compare(a.width()/capacity, b.width()/capacity), cmp.Compare(b.Minutes, a.Minutes))
 	})}
 }
 
-// width returns the number of lanes that the step takes.
-func (s step) width() int {
+// width returns the part of the capacity that the step claims.
+func (s step) width() uint {
 	if s.Alone {
-		return lanes
+		return capacity
 	}
-	return 1
+	return min(cmp.Or(s.CPU, 100), capacity)
 }
 
 // take returns the steps that may start now, and counts them as running.
@@ -47,7 +49,7 @@ func (q *queue) fits(s step) bool {
 		}
 		used += other.width()
 	}
-	return used <= lanes
+	return used <= capacity
 }
 
 func (q *queue) finish(name string) {

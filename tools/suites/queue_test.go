@@ -19,3 +19,18 @@ func TestQueueOrder(t *testing.T) {
 		}
 	}
 }
+
+func TestQueueFillsIdleTime(t *testing.T) {
+	q := newQueue([]step{
+		{Name: "guests", Minutes: 9, CPU: 150}, {Name: "a", Minutes: 8}, {Name: "waits", Minutes: 7, CPU: 60},
+		{Name: "b", Minutes: 6}, {Name: "c", Minutes: 5}, {Name: "sleeps", Minutes: 1, CPU: 60}, {Name: "quiet", Minutes: 20, Alone: true},
+	})
+	for _, c := range []struct{ ended, start string }{
+		{"", "guests a"}, {"guests", "waits b"}, {"waits", "sleeps"}, {"a", "c"}, {"b", ""}, {"c", ""}, {"sleeps", "quiet"},
+	} {
+		q.finish(c.ended)
+		if got := strings.Join(names(q.take()), " "); got != c.start {
+			t.Errorf("after %q, started %q, want %q", c.ended, got, c.start)
+		}
+	}
+}

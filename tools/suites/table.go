@@ -25,6 +25,7 @@ type step struct {
 	Minutes int
 	Limit   time.Duration
 	Alone   bool
+	CPU     uint // percent of one core; 0 means 100
 	Lock    string
 	Needs   []string
 	Env     string
