@@ -64,7 +64,7 @@ func (o *API) lookAtTrail(ctx context.Context, v *api.Diagnostics) {
 }
 
 // measureAudit records how long read takes. It stops waiting when ctx ends, which read may not:
-// the head is locked during a write, and the NATS client retries a read until the cluster answers.
+// the head of the audit log is locked during a write.
 func measureAudit(ctx context.Context, v *api.Diagnostics, read func() error) {
 	begun := time.Now()
 	done := make(chan error, 1)
