@@ -46,6 +46,12 @@ func TestFullDisk(t *testing.T) {
 				t.Error("the server works: the full disk has not reached its store")
 			}
 		})
+		t.Run("a server whose store does not close restarts itself", func(t *testing.T) {
+			x := startFilling(t, changed(t, "server/server.go", "s.topology.End()\n}", "select {}\n}"))
+			x.fillAndClear(t)
+			check(t, x.server.runs(2*startLimit))
+			x.checkRecovered(t)
+		})
 	}
 	x, lost := startFilling(t, program), 0
 	for range fills {

@@ -40,8 +40,11 @@ func Run(ctx context.Context, config server.Config, listen web.Config, ready fun
 	}
 	for {
 		err = serve(ctx, s, listen, announce)
-		if _, stuck := errors.AsType[forcedExitError](err); stuck || !errors.Is(err, server.ErrReopen) {
+		if !errors.Is(err, server.ErrReopen) {
 			return err
+		}
+		if _, stuck := errors.AsType[forcedExitError](err); stuck {
+			return restart(ctx, config.Log, err)
 		}
 		config.Log.Warn("the disk has room again; reopening the store", "cause", err)
 		if s, err = reopen(ctx, config); s == nil {
