@@ -19,6 +19,8 @@ const (
 	// reopenAfter is how many checks in a row must find room. A disk that is being filled again
 	// would otherwise make every host reconnect each second.
 	reopenAfter = 3
+	// storeAnswerLimit is how long the store may take to answer after a full disk.
+	storeAnswerLimit = 10 * time.Second
 	// placeDisk names the state directory among the failed writes.
 	placeDisk = "state directory"
 )
@@ -26,11 +28,15 @@ const (
 // watchStorage notes a full disk before a write meets it. After a failed write, the embedded NATS server
 // refuses all others to that stream, so this returns ErrReopen once the disk has room. It returns nil when ctx ends.
 func (s *Server) watchStorage(ctx context.Context) error {
-	passed, failing := 0, false
+	passed, failing, wasFull := 0, false, false
 	for range wait.Ticks(ctx, checkStorageEvery) {
 		fault := s.NATS.StoreFault()
 		if fault == nil && s.store.CopyFailed() {
 			fault = errors.New("its second copy is incomplete")
+		}
+		if fault == nil && wasFull && !failing {
+			fault = s.store.CheckAnswers(ctx, storeAnswerLimit)
+			wasFull = fault != nil
 		}
 		if fault == nil && !failing && !statedir.LooksFull(s.cfg.Dir) {
 			continue
@@ -40,6 +46,7 @@ func (s *Server) watchStorage(ctx context.Context) error {
 			s.log.Error("cannot write to the state directory; free some space", "dir", s.cfg.Dir, "err", err)
 		}
 		failing = err != nil
+		wasFull = wasFull || failing && s.cfg.Cluster == nil // a cluster's store is on other disks
 		s.store.Failures.Note(placeDisk, err)
 		passed++
 		if failing || fault == nil {
