@@ -93,11 +93,12 @@ Restart=always
 [Install]
 WantedBy=multi-user.target
 END
+# Without kpti=0, the kernel switches page tables for each system call, and QEMU then drops its address translations.
 put /etc/default/grub <<'END'
 GRUB_DEFAULT=saved
 GRUB_TIMEOUT=0
 GRUB_DISTRIBUTOR=Debian
-GRUB_CMDLINE_LINUX='console=ttyAMA0 quiet net.ifnames=0 panic=5 systemd.default_timeout_start_sec=900 norandmaps init_on_alloc=0 cryptomgr.notests'
+GRUB_CMDLINE_LINUX='console=ttyAMA0 quiet net.ifnames=0 panic=5 systemd.default_timeout_start_sec=900 norandmaps init_on_alloc=0 cryptomgr.notests kpti=0'
 GRUB_TERMINAL=console
 GRUB_DISABLE_RECOVERY=true
 END
@@ -132,7 +133,7 @@ END
 chmod 755 "$root/configure"
 mke2fs -q -F -t ext4 -O ^metadata_csum_seed,^orphan_file -U "$uuid" -d "$root" "$out/disk.img" 2G
 timeout 40m qemu-system-aarch64 -M virt -cpu cortex-a57 -m 1024 -nodefaults -display none -no-reboot -serial file:console.log \
-  -kernel "$root/boot/vmlinuz-${kernels[0]}" -initrd "$root/boot/initrd.img-${kernels[0]}" -append 'console=ttyAMA0 quiet panic=-1 lab_init=/configure' \
+  -kernel "$root/boot/vmlinuz-${kernels[0]}" -initrd "$root/boot/initrd.img-${kernels[0]}" -append 'console=ttyAMA0 quiet panic=-1 norandmaps kpti=0 lab_init=/configure' \
   -drive if=none,id=d0,format=raw,cache=unsafe,file="$out/disk.img" -device virtio-blk-pci,drive=d0
 grep -q 'the image is configured' console.log || { tail -n 60 console.log; exit 1; }
 rm -rf "$work"
