@@ -1,17 +1,18 @@
 # The steps of make release-check. tools/suites runs them, and its tests compare this table with the support matrix.
 #
-# minutes  estimated duration beside another step on two cores; the longest step starts first
-# limit    time limit, such as 90m; the default is 15 minutes more than three times the estimate
-# alone    the step needs a quiet machine, or keeps both cores busy
-# cpu      share of the processor in percent of one core (default: 100); running steps add up to at most 260
-# lock     steps with the same lock do not overlap
-# needs    set-up steps, which run first, once, and in the order of this file
-# outputs  files of a set-up step; a resumed run does not repeat the step while they are unchanged
-# env      variables, in shell syntax; PARALLEL is the number of parallel tests (default: 3)
-# tests    Go tests or subtests by directory, or [all]; each must pass, and nothing may skip
-# run      a script that runs in place of the compiled tests; it must print their verbose output
-# prints   text that the output must contain
-# covers   real cells of docs/reference/support.md: "SYSTEM / COLUMN", or the area of an integration
+# minutes     estimated duration beside another step on two cores; the longest step starts first
+# limit       time limit, such as 90m; the default is 15 minutes more than three times the estimate
+# alone       the step needs a quiet machine, or keeps both cores busy
+# cpu         share of the processor in percent of one core (default: 100); running steps add up to at most 260
+# background  the step has the lowest priority, and claims no share: it uses the time that others leave
+# lock        steps with the same lock do not overlap
+# needs       set-up steps, which run first, once, and in the order of this file
+# outputs     files of a set-up step; a resumed run does not repeat the step while they are unchanged
+# env         variables, in shell syntax; PARALLEL is the number of parallel tests (default: 3)
+# tests       Go tests or subtests by directory, or [all]; each must pass, and nothing may skip
+# run         a script that runs in place of the compiled tests; it must print their verbose output
+# prints      text that the output must contain
+# covers      real cells of docs/reference/support.md: "SYSTEM / COLUMN", or the area of an integration
 
 # Every step starts with this. Inherited variables could shrink a test, or point it at another program or server.
 prelude: |
@@ -271,6 +272,9 @@ steps:
 
   - name: year
     minutes: 5
+    background: true
+    lock: samples
+    limit: 2h
     needs: [packages]
     env: GOMAXPROCS=1 GOGC=400 PATH="$PWD/bin:$PATH"
     run: |
@@ -279,9 +283,15 @@ steps:
     prints: "year: 2 fleets"
   - name: soak
     minutes: 2
+    background: true
+    lock: samples
+    limit: 2h
     env: GOMAXPROCS=1 GOGC=400 AFLOAT_SOAK=5000 AFLOAT_SOAK_FROM=2001
     tests: {internal/sim: [TestSoak]}
   - name: consistency
     minutes: 5
+    background: true
+    lock: samples
+    limit: 2h
     env: GOMAXPROCS=1 GOGC=400 AFLOAT_CONSISTENCY=5
     tests: {tools/scenario: [TestConsistency, TestConsistencyOfForecasts]}

@@ -12,18 +12,25 @@ const capacity = 260
 // queue decides which step starts next.
 type queue struct{ waiting, running []step }
 
-// newQueue puts the steps that run alone last, when the others have built their images.
+// newQueue puts the steps that run alone first, so that no core waits while the others finish.
 // Within each group the longest goes first, so that no long step runs by itself at the end.
 func newQueue(steps []step) *queue {
 	return &queue{waiting: slices.SortedStableFunc(slices.Values(steps), func(a, b step) int {
-		return cmp.Or(cmp.Compare(a.width()/capacity, b.width()/capacity), cmp.Compare(b.Minutes, a.Minutes))
+		switch {
+		case a.Alone == b.Alone:
+			return cmp.Compare(b.Minutes, a.Minutes)
+		case a.Alone:
+			return -1
+		default:
+			return 1
+		}
 	})}
 }
 
 // width returns the part of the capacity that the step claims.
 func (s step) width() uint {
-	if s.Alone {
-		return capacity
+	if s.Background {
+		return 0
 	}
 	return min(cmp.Or(s.CPU, 100), capacity)
 }
@@ -44,7 +51,7 @@ func (q *queue) take() (started []step) {
 func (q *queue) fits(s step) bool {
 	used := s.width()
 	for _, other := range q.running {
-		if s.Lock != "" && s.Lock == other.Lock {
+		if s.Alone || other.Alone || (s.Lock != "" && s.Lock == other.Lock) {
 			return false
 		}
 		used += other.width()

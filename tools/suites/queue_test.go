@@ -11,7 +11,7 @@ func TestQueueOrder(t *testing.T) {
 		{Name: "same-port", Minutes: 8, Lock: "443"}, {Name: "long", Minutes: 9, Lock: "443"},
 	})
 	for _, c := range []struct{ ended, start string }{
-		{"", "long middle"}, {"middle", "short"}, {"short", ""}, {"long", "same-port"}, {"same-port", "quiet"}, {"quiet", ""},
+		{"", "quiet"}, {"quiet", "long middle"}, {"middle", "short"}, {"short", ""}, {"long", "same-port"}, {"same-port", ""},
 	} {
 		q.finish(c.ended)
 		if got := strings.Join(names(q.take()), " "); got != c.start {
@@ -24,9 +24,10 @@ func TestQueueFillsIdleTime(t *testing.T) {
 	q := newQueue([]step{
 		{Name: "guests", Minutes: 9, CPU: 150}, {Name: "a", Minutes: 8}, {Name: "waits", Minutes: 7, CPU: 60},
 		{Name: "b", Minutes: 6}, {Name: "c", Minutes: 5}, {Name: "sleeps", Minutes: 1, CPU: 60}, {Name: "quiet", Minutes: 20, Alone: true},
+		{Name: "patient", Minutes: 2, Background: true},
 	})
 	for _, c := range []struct{ ended, start string }{
-		{"", "guests a"}, {"guests", "waits b"}, {"waits", "sleeps"}, {"a", "c"}, {"b", ""}, {"c", ""}, {"sleeps", "quiet"},
+		{"", "quiet"}, {"quiet", "guests a patient"}, {"guests", "waits b"}, {"waits", "sleeps"}, {"a", "c"}, {"b", ""}, {"c", ""}, {"sleeps", ""},
 	} {
 		q.finish(c.ended)
 		if got := strings.Join(names(q.take()), " "); got != c.start {
