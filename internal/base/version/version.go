@@ -12,7 +12,7 @@ import (
 )
 
 // Release is the version of this source tree. The Makefile reads it from this line.
-const Release = "0.3.1"
+const Release = "0.3.2"
 
 // The Makefile sets these at link time. A release has no metadata.
 var commit, metadata string

@@ -2,7 +2,7 @@
 # Rewrites the fixtures of the newest log record and snapshot versions, unless a release has them.
 # usage: unreleased.sh [COMMIT]
 set -euo pipefail
-released=8 # the record version of the last release
+released=9 # the record version of the last release
 commit=${1:-HEAD}
 cd "$(dirname "$0")"
 version=$(git show "$commit:internal/engine/state/record.go" | sed -n 's/^const RecordVersion = //p')
