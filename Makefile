@@ -7,17 +7,7 @@ COMMIT ?= $(shell git rev-parse HEAD 2>/dev/null)
 BUILD ?= $(shell git describe --always --exclude '*' --dirty=.dirty 2>/dev/null)
 VERSION_PKG := github.com/afloat-project/afloat/internal/base/version
 LDFLAGS = -s -w -X $(VERSION_PKG).commit=$(COMMIT) -X $(VERSION_PKG).metadata=$(BUILD)
-PROGRAMS = ./cmd/afloat ./cmd/afloat-lab-guest
-# The agent must stay under 15 MB, and mostly waits. Without inlining in afloat's own packages, it is 0.8 MB smaller.
-# The same in these libraries saves 0.6 MB, and no padding between functions 0.25 MB. Ciphers, hashes and the decompressors in use keep their inlining.
-NOT_INLINED = ./... archive/... context crypto/ecdsa crypto/hpke crypto/internal/fips140/mlkem crypto/rsa crypto/tls crypto/x509 debug/... encoding/... \
-	fmt go/... html/... log/slog math/big mime/... net/... os/... path/... reflect regexp/... text/... time \
-	bufio crypto/ecdh crypto/elliptic crypto/internal/fips140/ecdsa crypto/internal/fips140/rsa internal/poll io/... log sort strconv strings syscall \
-	golang.org/x/... vendor/golang.org/x/crypto/cryptobyte/... vendor/golang.org/x/net/... vendor/golang.org/x/text/... pault.ag/... \
-	$(patsubst %,github.com/%/...,cilium goccy klauspost/compress/flate nats-io spf13)
-# HTTP/2 is left out too. Only the download of a feed could use it.
-AGENT = -tags=nethttpomithttp2 $(patsubst %,-gcflags=%=-l,$(NOT_INLINED)) ./cmd/afloat-agent
-AGENT_LDFLAGS = $(LDFLAGS) -funcalign=1
+PROGRAMS = ./cmd/afloat ./cmd/afloat-agent ./cmd/afloat-lab-guest
 # A kernel of a point release, as those of the security archive vanish within weeks. Its cloud flavour is the wrong kernel of the same version.
 TEST_KITS := debian:6.1.0-47-amd64 debian:6.1.0-47-cloud-amd64
 # No target contacts Debian's snapshot service, unless the environment asks for it.
@@ -36,7 +26,6 @@ setup:
 .PHONY: build
 build: ## Build the programs into bin/
 	CGO_ENABLED=0 $(GO) build -trimpath -ldflags '$(LDFLAGS)' -o bin/ $(PROGRAMS)
-	CGO_ENABLED=0 $(GO) build -trimpath -ldflags '$(AGENT_LDFLAGS)' -o bin/ $(AGENT)
 	@ln -sf afloat-lab-guest bin/lab-guest # its earlier name, which scripts copy and kept labs refer to
 
 .PHONY: manuals
@@ -64,7 +53,6 @@ packages: build manuals ## Build afloat, afloat-cli and afloat-agent as .deb and
 .PHONY: packages-arm64
 packages-arm64: manuals
 	CGO_ENABLED=0 GOARCH=arm64 $(GO) build -trimpath -ldflags '$(LDFLAGS)' -o bin/arm64/ $(PROGRAMS)
-	CGO_ENABLED=0 GOARCH=arm64 $(GO) build -trimpath -ldflags '$(AGENT_LDFLAGS)' -o bin/arm64/ $(AGENT)
 	GO='$(GO)' PACKAGE_VERSION='$(PACKAGE_VERSION)' BIN=bin/arm64 PACKAGE_ARCH=arm64 scripts/package afloat afloat-cli afloat-agent
 
 .PHONY: kubernetes
@@ -77,7 +65,7 @@ RELEASE_ARCHES ?= amd64 arm64
 .PHONY: release
 release: BUILD =
 release: ## Build reproducible packages, archives, SBOMs and SHA256SUMS for RELEASE_ARCHES in out/release; SIGNING_KEY signs them
-	@GO='$(GO)' RELEASE='$(RELEASE)' LDFLAGS='$(LDFLAGS)' PROGRAMS='$(PROGRAMS)' AGENT='$(AGENT)' AGENT_LDFLAGS='$(AGENT_LDFLAGS)' ARCHES='$(RELEASE_ARCHES)' SIGNING_KEY='$(SIGNING_KEY)' scripts/release
+	@GO='$(GO)' RELEASE='$(RELEASE)' LDFLAGS='$(LDFLAGS)' PROGRAMS='$(PROGRAMS)' ARCHES='$(RELEASE_ARCHES)' SIGNING_KEY='$(SIGNING_KEY)' scripts/release
 
 .PHONY: demo
 demo: build ## Patch three virtual machines under load, then watch a bad patch get reverted

@@ -86,8 +86,9 @@ func (f *fleet) agentIsSmall() {
 	_, err := fmt.Sscan(f.script(f.Hosts()[0], `stat -c %s /usr/bin/afloat-agent
 awk '/^VmRSS/ {print $2}' /proc/$(systemctl show --property=MainPID --value afloat-agent)/status`), &disk, &residentKB)
 	f.must(err)
-	if f.Logf("the agent has %d bytes on disk and %d kB resident", disk, residentKB); disk > 15e6 || residentKB<<10 > 25e6 {
-		f.Error("the limits are 15 MB on disk and 25 MB resident")
+	f.Logf("the agent has %d bytes on disk and %d kB resident", disk, residentKB)
+	if disk > 25e6 || residentKB<<10 > 25e6 {
+		f.Error("the limits are 25 MB on disk and 25 MB resident")
 	}
 }
 

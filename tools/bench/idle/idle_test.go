@@ -57,3 +57,14 @@ func TestFiguresChargeChildrenAndTheListing(t *testing.T) {
 		}
 	}
 }
+
+func TestMemoryLimit(t *testing.T) {
+	within := result{start: series{{anonymous: 90e6}}, agent: series{{anonymous: 11e6, resident: 30e6}, {anonymous: 13e6}}}
+	if err := within.checkMemory(); err != nil {
+		t.Errorf("a mean of 12 MB was refused: %v", err)
+	}
+	above := result{agent: series{{anonymous: 12.1e6}}}
+	if err := above.checkMemory(); err == nil || !strings.Contains(err.Error(), "12.1 MB") {
+		t.Errorf("12.1 MB gave the error %v", err)
+	}
+}

@@ -2,6 +2,7 @@
 // node exporter, which is scraped every 15 seconds. Both run at the same time on this machine,
 // with their default settings, and their child processes count.
 // Each line of the output is "bench NAME VALUE UNIT"; docs/performance.md has the results.
+// It fails if the agent exceeds its limit of anonymous memory.
 package main
 
 import (
@@ -55,5 +56,5 @@ func run(ctx context.Context) error {
 		return err
 	}
 	fmt.Print(r)
-	return nil
+	return r.checkMemory()
 }

@@ -15,6 +15,8 @@ import (
 const (
 	samplesPerScrape = 60
 	maxStartScrapes  = 20
+	// maxAnonymousMB limits the idle agent's mean anonymous memory.
+	maxAnonymousMB = 12
 )
 
 // series are the samples of one program, oldest first.
@@ -108,10 +110,19 @@ func (r result) String() string {
 	figure("idle_rss_ratio", resident/peerResident, "ratio")
 	figure("idle_rss_ratio_target", 1, "ratio")
 	figure("idle_anonymous_mb", anonymous, "MB")
+	figure("idle_anonymous_limit_mb", maxAnonymousMB, "MB")
 	figure("idle_anonymous_node_exporter_mb", peerAnonymous, "MB")
 
 	_, _, peak := r.start.memory()
 	figure("idle_listing_cpu_s", start.Seconds(), "s")
 	figure("idle_listing_peak_mb", peak, "MB")
 	return b.String()
+}
+
+// checkMemory returns an error if the idle agent has used more anonymous memory than its limit.
+func (r result) checkMemory() error {
+	if _, anonymous, _ := r.agent.memory(); anonymous > maxAnonymousMB {
+		return fmt.Errorf("the idle agent uses %.1f MB of anonymous memory (limit: %d MB)", anonymous, maxAnonymousMB)
+	}
+	return nil
 }
