@@ -6,7 +6,7 @@ import (
 	"github.com/afloat-project/afloat/test/compat/compattest"
 )
 
-func TestLoneFilesOpenWhole(t *testing.T) {
+func TestLoneFilesOfLastRelease(t *testing.T) {
 	for _, dir := range compattest.Fixtures(t, "../../test/compat/testdata/lone-patches-1") {
 		state, err := readLone(dir)
 		if err != nil {

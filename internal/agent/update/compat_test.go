@@ -16,3 +16,18 @@ func TestUnmergedFilesOfLastRelease(t *testing.T) {
 		compattest.Decodes[[]leftFile](t, stored)
 	}
 }
+
+func TestTransactionOfLastRelease(t *testing.T) {
+	for _, dir := range compattest.Fixtures(t, "../../../test/compat/testdata/transaction-1") {
+		s := newStore(dir)
+		digests := s.digests()
+		if len(digests) != 1 {
+			t.Fatalf("%s has the transactions %q, want one", dir, digests)
+		}
+		got, err := s.get(digests[0])
+		if err != nil {
+			t.Fatal(err)
+		}
+		compattest.Whole(t, compattest.Read(t, s.dir, digests[0]), got)
+	}
+}

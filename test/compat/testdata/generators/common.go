@@ -81,7 +81,7 @@ func fillValue(v reflect.Value, name string) {
 		v.SetMapIndex(key, elem)
 	case v.Kind() == reflect.Struct:
 		for i := range v.NumField() {
-			if f := v.Type().Field(i); f.IsExported() {
+			if f := v.Type().Field(i); f.IsExported() || f.Anonymous && f.Type.Kind() == reflect.Struct {
 				fillValue(v.Field(i), f.Name)
 			}
 		}

@@ -17,6 +17,7 @@ type manager struct{ pkgmgr.Manager }
 
 func (manager) Prepare(context.Context, *packages.Set) (pkgmgr.Transaction, error) {
 	t := filled[pkgmgr.Transaction]()
+	t.Changes[0].Image = "" // a kernel would need a boot loader
 	t.Units = []pkgmgr.Unit{{}, {Needs: []int{0}}}
 	t.Changes = append([]pkgmgr.Change{{Package: packages.Package{Name: "lib", Arch: "all", Version: "2"}, Source: "lib", File: "lib"}}, t.Changes...)
 	return t, nil
