@@ -167,7 +167,7 @@ type Permit struct {
 
 // Observed is what the host shows right now.
 type Observed struct {
-	// Problem says that something could not be read; then nothing is done (law 3).
+	// Problem says that something could not be read; then nothing is done.
 	Problem string
 	Boot    string
 	// Before is needed only when the journal has not seen Boot.
@@ -184,7 +184,7 @@ type Observed struct {
 	// Tasks hold up the transition that is going on; needed only when NeedTasks says so.
 	Tasks []Task
 	// Blind says why crash evidence of this boot cannot be seen, "" if it can:
-	// then nothing becomes proven (law 3).
+	// then nothing becomes proven.
 	Blind   string
 	Stopped bool       // the stop file is there
 	Ceiling fleet.Mode // what the host's owner allows at most

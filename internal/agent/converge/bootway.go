@@ -8,15 +8,16 @@ import (
 // what rules out a shorter one. Once anything has failed, only the firmware is trusted.
 func (a Action) ShortestWay(pending wire.Pending, release, running string) (way wire.BootWay, because string) {
 	u := a.Update
-	if a.Back || a.Again || u != nil && (u.Retrying() || u.Reset || u.Cuts > 0) {
+	if a.Back || a.Again || u.hasHadSetback() {
 		return wire.BootFirmware, "a revert or an earlier failure"
 	}
-	if release != running || u == nil && a.Object != "" {
+	namesKernel := u == nil && a.Object != ""
+	if release != running || namesKernel {
 		pending.Kernel = release
 	}
 	var updated []string
 	if u != nil {
-		if u.Plan == nil || u.Plan.Nonce != u.Nonce {
+		if !u.Plan.isFor(u.Nonce) {
 			return wire.BootFirmware, "an update whose packages are unknown"
 		}
 		for _, unit := range u.Plan.Units {
@@ -26,6 +27,14 @@ func (a Action) ShortestWay(pending wire.Pending, release, running string) (way 
 		}
 	}
 	return wire.ShortestWay(pending, updated)
+}
+
+// hasHadSetback reports whether the update has failed, is being undone or was interrupted by a boot. u may be nil.
+func (u *UpdateTask) hasHadSetback() bool {
+	if u == nil {
+		return false
+	}
+	return u.Retrying() || u.Reset || u.Cuts > 0
 }
 
 // repeatsBoot reboots once more, through the firmware, if the host is unhealthy or has fallen back after

@@ -85,7 +85,9 @@ func (t *turn) runChecks(task CheckTask, phase wire.Phase) (failed string, busy 
 func (t *turn) unchecked(phase wire.Phase) bool {
 	d := &t.j.Desired
 	probesOnly := d.Guarded && len(d.Checks) > 0
-	if d.Repairs || !d.NeedsChecks() && !probesOnly || probesOnly && t.j.failedBefore(t.o) {
+	wantsChecks := !d.Repairs && (d.NeedsChecks() || probesOnly)
+	hasLearned := probesOnly && t.j.failedBefore(t.o)
+	if !wantsChecks || hasLearned {
 		return false
 	}
 	stage, when := BeforeChange, "before the change"
@@ -93,13 +95,17 @@ func (t *turn) unchecked(phase wire.Phase) bool {
 		stage, when = AfterDrain, "while drained, before the change"
 	}
 	failed, busy := t.runChecks(CheckTask{CheckRun{d.Generation, stage}, d.Checks}, phase)
-	return busy || failed != "" && !probesOnly && t.wait(wire.PhaseRefused, 0, "unhealthy %s: %s", when, failed)
+	if busy || failed == "" || probesOnly {
+		return busy
+	}
+	return t.wait(wire.PhaseRefused, 0, "unhealthy %s: %s", when, failed)
 }
 
 // passedBefore reports whether the checks have passed before the change of the current order.
 func (t *turn) passedBefore() bool {
 	last := &t.o.Checked
-	return last.Generation == t.j.Desired.Generation && last.Stage != 0 && last.Stage != AfterChange && last.Failed == ""
+	ranBefore := last.Stage == BeforeChange || last.Stage == AfterDrain
+	return last.Generation == t.j.Desired.Generation && ranBefore && last.Failed == ""
 }
 
 // failedBefore reports whether the checks have failed before the change of the current order.
@@ -116,8 +122,12 @@ func (t *turn) checksLivePatch() bool {
 // uncheckedLoad is unchecked for a live patch. It never delays the load that follows a reboot, or
 // one for which the previous patch was already unloaded.
 func (t *turn) uncheckedLoad() bool {
-	return t.checksLivePatch() && !t.madeWay() && !slices.ContainsFunc(t.j.Loads, func(k Key) bool { return k.Order == t.order }) &&
-		(t.j.Kept == nil || t.j.Kept.Digest != t.target) && t.unchecked(wire.PhaseApplying)
+	if !t.checksLivePatch() || t.madeWay() {
+		return false
+	}
+	loadedBefore := slices.ContainsFunc(t.j.Loads, func(k Key) bool { return k.Order == t.order })
+	keptOverReboot := t.j.Kept != nil && t.j.Kept.Digest == t.target
+	return !loadedBefore && !keptOverReboot && t.unchecked(wire.PhaseApplying)
 }
 
 // onProbation reports whether failed checks would revert a live patch.
@@ -128,7 +138,8 @@ func (t *turn) onProbation(patch *LoadedPatch) bool {
 // awaitsChecks reports whether a live patch cannot become stable yet, because it lacks a current pass.
 func (t *turn) awaitsChecks(patch *LoadedPatch) bool {
 	last := &t.o.Checked
-	return t.onProbation(patch) && (last.CheckRun != CheckRun{t.order.Generation, AfterChange} || last.Failed != "" || t.now >= last.Again)
+	hasCurrentPass := last.CheckRun == CheckRun{t.order.Generation, AfterChange} && last.Failed == "" && t.now < last.Again
+	return t.onProbation(patch) && !hasCurrentPass
 }
 
 // checkLivePatch reverts a live patch on probation under which the checks fail.
@@ -137,7 +148,10 @@ func (t *turn) checkLivePatch(patch LoadedPatch) bool {
 		return false
 	}
 	failed, busy := t.runChecks(CheckTask{CheckRun{t.order.Generation, AfterChange}, t.j.Desired.Checks}, wire.PhaseApplying)
-	return busy || failed != "" && t.giveUpUnhealthy(patch, verdict.PolicyCheck, failed)
+	if busy || failed == "" {
+		return busy
+	}
+	return t.giveUpUnhealthy(patch, verdict.PolicyCheck, failed)
 }
 
 // checkVendor is checkLivePatch for a vendor's level.
@@ -147,7 +161,10 @@ func (t *turn) checkVendor(c VendorChange) bool {
 		return false
 	}
 	failed, busy := t.runChecks(CheckTask{CheckRun{d.Generation, AfterChange}, d.Checks}, wire.PhaseVerifying)
-	return busy || failed != "" && t.advanceVendor(c.unhealthy(verdict.PolicyCheck, failed), Unhealthy+failed)
+	if busy || failed == "" {
+		return busy
+	}
+	return t.advanceVendor(c.unhealthy(verdict.PolicyCheck, failed), Unhealthy+failed)
 }
 
 // giveUpUnhealthy reverts a live patch under which a health check fails.

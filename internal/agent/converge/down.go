@@ -4,24 +4,32 @@ import "github.com/afloat-project/afloat/internal/model/wire"
 
 // StillDown reports whether the last action has failed, and the host has not returned to rotation since.
 func (j *Journal) StillDown() bool {
-	return j.Cold && j.Turning == TurningOut && j.OrderedAction != nil && (j.OrderedAction.Failed != "" || j.OrderedAction.WasDown)
+	last := j.OrderedAction
+	lastFailed := last != nil && (last.Failed != "" || last.WasDown)
+	return lastFailed && j.outSinceChange()
 }
+
+// outSinceChange reports whether the host is drained, and has not passed its health checks since it was changed.
+func (j *Journal) outSinceChange() bool { return j.Cold && j.Turning == TurningOut }
 
 // blamesAction reports whether the failed health checks are the last action's doing.
 func (j *Journal) blamesAction(p Probes) bool {
-	return p.Failed != "" && !p.Excused && j.OrderedAction != nil && !j.OrderedAction.WasDown
+	healthyBefore := j.OrderedAction != nil && !j.OrderedAction.WasDown
+	return p.Failed != "" && !p.Excused && healthyBefore
 }
 
 // Down returns Report.Down. last is the newest action with a Phase.
 func (j *Journal) Down(o *Observed, last Action) wire.Down {
 	a := j.OrderedAction
-	if a == nil || a.Failed == "" || j.Update.Active() || last.Phase == wire.PhasePerforming { // the agent is still trying
+	stillTrying := j.Update.Active() || last.Phase == wire.PhasePerforming
+	if a == nil || a.Failed == "" || stillTrying {
 		return wire.Down{}
 	}
 	d := wire.Down{Nonce: a.Nonce, Generation: a.Order.Generation}
-	current := j.Turning == TurningOut && j.Cold || j.Desired.Nonce == a.Nonce
+	current := j.outSinceChange() || j.Desired.Nonce == a.Nonce
+	leftKernel := a.Returning || a.Returned
 	switch {
-	case current && a.Broke != "" && !a.Returning && !a.Returned:
+	case current && a.Broke != "" && !leftKernel:
 		d.Symptom = a.Broke
 	case j.StillDown() && j.blamesAction(o.Probes):
 		d.Symptom = wire.Line(o.Probes.Failed, wire.MaxSymptom)
@@ -29,9 +37,9 @@ func (j *Journal) Down(o *Observed, last Action) wire.Down {
 		return wire.Down{}
 	}
 	switch u := j.Update; {
-	case u != nil && u.Nonce == a.Nonce && !u.Restored:
+	case u.isFor(a.Nonce) && !u.Restored:
 		d.Undo = wire.UndoFailed
-	case u != nil && u.Nonce == a.Nonce, a.Returned:
+	case u.isFor(a.Nonce), a.Returned:
 		d.Undo = wire.UndoDidNotHelp
 	}
 	return d
@@ -41,8 +49,9 @@ func (j *Journal) Down(o *Observed, last Action) wire.Down {
 // could not undo an update. The server takes the next host at once unless that report says that this one is down.
 func (t *turn) checksWayBack() bool {
 	last, u := t.j.OrderedAction, t.j.Update
-	undoFailed := u != nil && u.Nonce == last.Nonce && u.Step == StepFailed && u.Undo && !u.Restored
-	if !last.Returned && !undoFailed || !t.j.StillDown() || t.o.Probes.Known {
+	undoFailed := u.isFor(last.Nonce) && u.Step == StepFailed && u.undoIncomplete()
+	triedWayBack := last.Returned || undoFailed
+	if !triedWayBack || !t.j.StillDown() || t.o.Probes.Known {
 		return false
 	}
 	return t.do(Action{Kind: Probe, Phase: wire.PhaseVerifying, After: soon * 5, Reason: with("running health checks", t.o.Probes.Lacking)})

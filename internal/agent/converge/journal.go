@@ -24,7 +24,7 @@ type Order struct {
 	Level int `json:"level,omitempty"`
 }
 
-// Key is what at most one successful load may happen for (law 4).
+// Key is what at most one successful load may happen for.
 type Key struct {
 	Boot  string `json:"boot"`
 	Order Order  `json:"order"`

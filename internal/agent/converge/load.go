@@ -30,7 +30,7 @@ func (t *turn) load() bool {
 	return t.do(Action{Kind: Load, Phase: wire.PhaseApplying, Digest: t.target, Module: t.module, Record: r, Reason: "loading " + m.Name})
 }
 
-// once is law 4.
+// once refuses a second load for one order in one boot, so that the agent never retries blindly.
 func (t *turn) once() bool {
 	if !slices.Contains(t.j.Loads, Key{t.o.Boot, t.order}) {
 		return false
@@ -50,7 +50,7 @@ func (t *turn) withdrawn() bool {
 	return false
 }
 
-// foreign is law 8: an atomic replace would take somebody else's live patch off.
+// foreign refuses a load whose atomic replace would unload another party's live patch.
 func (t *turn) foreign() bool {
 	if conflict := t.j.Conflict(*t.o); conflict != "" {
 		return t.refuse("cannot load bundle %s: %s", t.target.Short(), conflict)

@@ -43,7 +43,8 @@ var ErrServerAction = errors.New("the host is drained or busy for an order of th
 // Acting reports whether an action has begun and has no result yet.
 func (j *Journal) Acting() bool {
 	last := j.OrderedAction
-	return j.Update.Active() || last != nil && (last.open() || last.Returning)
+	actionOpen := last != nil && (last.open() || last.Returning)
+	return actionOpen || j.Update.Active()
 }
 
 // AwaitsBoot reports whether the action in progress continues after a reboot.

@@ -63,7 +63,8 @@ func (l Lone) Observe(j *Journal, now time.Time) Lone {
 	l.Failed = slices.Clone(l.Failed)
 	for i, f := range l.Failed {
 		waited := !f.Retry.IsZero() && !now.Before(f.Retry) && f.Digest != target
-		l.Failed[i].Due = f.Due || waited || chosenAnew && f.Digest == target
+		chosenAgain := chosenAnew && f.Digest == target
+		l.Failed[i].Due = f.Due || waited || chosenAgain
 	}
 	switch why := l.failure(j, target); {
 	case target == "":
@@ -111,7 +112,8 @@ func (l Lone) failure(j *Journal, target bundle.Digest) string {
 		return e.Reason
 	}
 	for _, p := range j.Loaded {
-		if p.Digest == target && p.Order == l.Order && p.Proven && p.Fault != "" {
+		isTarget := p.Digest == target && p.Order == l.Order
+		if isTarget && p.Proven && p.Fault != "" {
 			return "the kernel had a fault in its code: " + p.Fault
 		}
 	}
@@ -167,9 +169,10 @@ func (l Lone) Choose(target bundle.Digest, offers []bundle.Digest, find func(bun
 	running, offer := find(stays).Manifest, find(best).Manifest
 	reverted := target == "" && l.Taken != ""
 	own := running != nil && stays != l.Taken && !slices.Contains(offers, stays)
+	runsTaken := running != nil && stays == l.Taken
 	switch {
-	case offer == nil, best == l.Taken && running != nil:
-	case (reverted || running != nil && stays == l.Taken) && !offer.Created.After(l.Built):
+	case offer == nil, best == l.Taken && running != nil: // nothing new is offered
+	case (reverted || runsTaken) && !offer.Created.After(l.Built): // the host never moves to an older build
 	case own && !covers(offer, running):
 		choice.Held = offer.Name + " lacks a fix of the running " + running.Name + `; to take it anyway, run "afloat-agent revert"`
 	default:

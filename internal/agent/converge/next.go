@@ -60,7 +60,7 @@ type turn struct {
 	out     Action
 }
 
-// unknown holds everything when the host could not be read (law 3).
+// unknown holds everything when the host could not be read.
 func (t *turn) unknown() bool {
 	switch {
 	case t.o.Problem != "":
@@ -209,7 +209,7 @@ func (t *turn) toTarget() bool {
 	return t.load()
 }
 
-// allow holds back an action that the host's owner does not let happen (law 9).
+// allow holds back an action that the host's owner does not let happen.
 func (t *turn) allow() {
 	would := t.out.Phase
 	if t.out.Kind == Prepare || t.out.Kind == Perform {

@@ -116,7 +116,7 @@ func (t *turn) unready(phase wire.Phase) bool {
 	switch {
 	case !asked || r.Out != t.o.Out || r.Until <= t.now:
 		return t.do(Action{Kind: Prepare, Phase: phase, Does: d.Action, Object: d.Object(), Nonce: d.Nonce, Kexec: d.Kexec, Soft: d.Soft, After: soon * 5, Reason: reason,
-			Update: &UpdateTask{Update: Update{Rules: d.Restarts}, Order: d.Packages, Installed: t.j.Installed}})
+			Update: &UpdateTask{Update: Update{Restarting: Restarting{Rules: d.Restarts}}, Order: d.Packages, Installed: t.j.Installed}})
 	case r.Not == "":
 		return false
 	case r.Passing:
@@ -250,7 +250,7 @@ func (t *turn) standOut() bool {
 }
 
 // leave takes the host out of rotation. It returns false once it is out. One that somebody
-// else took out leaves too: its hooks may have a say, and it stays out afterwards (law 8).
+// else took out leaves too: its hooks may have a say, and it stays out afterwards.
 func (t *turn) leave() bool {
 	if t.o.Out && t.j.Turning == TurningOut {
 		return false
@@ -270,7 +270,7 @@ func (t *turn) leave() bool {
 }
 
 // entered notes that the host is back in rotation, as far as that is afloat's
-// to bring about (law 8).
+// to bring about.
 func (t *turn) entered() bool {
 	if t.j.Turning != TurningIn || t.o.Out && t.o.OutBy == "" {
 		return false

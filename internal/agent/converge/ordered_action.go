@@ -83,7 +83,7 @@ type Rotation struct {
 // back: its generation is long refused.
 const maxNonces = 64
 
-// foldBegun is law 4 for ordered actions: at most one per nonce.
+// foldBegun records the intent of an ordered action. It allows at most one per nonce.
 func foldBegun(j Journal, r Record) (Journal, error) {
 	switch {
 	case r.Nonce == "" || r.Action == wire.ActionLive:

@@ -46,7 +46,7 @@ func (j *Journal) Restarts() *wire.Restarts {
 	}
 	var o restart.Outcome
 	switch {
-	case u != nil && u.Nonce == a.Nonce:
+	case u.isFor(a.Nonce):
 		o = u.Services
 	case !a.Done:
 	case a.Action == wire.ActionRestart:

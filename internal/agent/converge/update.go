@@ -112,7 +112,8 @@ func (u Update) changed(p *Plan, x Outdated, canReboot bool, running string) Upd
 	u.Restored, u.Back, u.Release, u.Units = u.Undo && !u.Redoing, false, "", slices.Concat(x.Down, u.Stopped)
 	u.Services.Left, u.NoReboot = x.Left, x.NoReboot && u.Then == packages.ThenRestartOrReboot
 	if u.Search != nil {
-		if u.Search = new(u.Search.worked(true)); len(u.Work()) > 0 {
+		u.Search = new(u.Search.worked(true))
+		if len(u.Work()) > 0 {
 			u.Units = nil
 			return u.to(StepChange)
 		}
@@ -129,8 +130,10 @@ func (u Update) changed(p *Plan, x Outdated, canReboot bool, running string) Upd
 		u.Release = u.Of.Kernel
 	}
 	booted := u.Release == running && u.kernelPassed(p)
-	untried := u.Release != "" && !booted
-	if canReboot && u.mayReboot() && (x.Reboot || untried || u.Then == packages.ThenReboot && !u.Undo) {
+	kernelUntried := u.Release != "" && !booted
+	rebootOrdered := u.Then == packages.ThenReboot && !u.Undo
+	needsReboot := x.Reboot || kernelUntried || rebootOrdered
+	if needsReboot && canReboot && u.mayReboot() {
 		return u.to(StepReboot)
 	}
 	if len(postponed) > 0 {
@@ -140,15 +143,11 @@ func (u Update) changed(p *Plan, x Outdated, canReboot bool, running string) Upd
 }
 
 func (u Update) withoutReboot() Update {
-	if u.Release = ""; len(u.Units) == 0 {
+	u.Release = ""
+	if len(u.Units) == 0 {
 		return u.to(StepVerify)
 	}
 	return u.to(StepRestart)
-}
-
-// InPlace reports whether an update is changing packages, restarting services or checking them, without a reboot.
-func (u *Update) InPlace() bool {
-	return u.Active() && u.Release == "" && u.Cuts == 0 && (u.Step == StepChange || u.Step == StepRestart || u.Step == StepVerify)
 }
 
 func (u Update) mayReboot() bool { return MayReboot(u.Then) && !u.NoReboot }
@@ -186,28 +185,39 @@ func (t *turn) preparationStalled() bool {
 // beginUpdate journals the record that begins an action, as the start of an update.
 func (t *turn) beginUpdate(r Record, order packages.Order) bool {
 	ready := t.o.Ready.Update
-	r.Kind, r.Update = RecordUpdateBegun, &Update{Nonce: r.Nonce, Then: order.Then, Undo: order.Undo, Step: StepChange, Rules: t.j.Desired.Restarts,
+	u := Update{Nonce: r.Nonce, Then: order.Then, Step: StepChange, Restarting: Restarting{Rules: t.j.Desired.Restarts},
 		Of: InstalledSet{Nonce: r.Nonce, Set: order.Set, Tx: ready.Tx, From: t.o.Kernel.Release, Kernel: ready.Kernel}}
-	switch u := r.Update; {
+	switch {
 	case order.Undo:
-		u.Of, u.Undoes, u.Stays = t.j.Installed[Undoable(t.j.Installed, order)], ready.Undoes, ready.Stays
-		u.WhyStays, u.Guarded = ready.WhyStays, t.j.Desired.Guarded
-		if last := t.j.Update; last != nil && last.Step == StepFailed && last.Of.Set == order.Set && last.Search != nil {
-			u.Stopped = last.Search.Services
-		}
-		u.Stopped = unionOfUnits(u.Stopped, servicesToRenew(t.o.Update.Troubles))
-		if len(u.Undoes) > 0 {
-			u.Of.Kernel = ""
-		}
-		for _, w := range u.Undoes {
-			if w.Kernel && u.Of.Kernel != t.o.Kernel.Release {
-				u.Of.From, u.Of.Kernel = w.Of.From, w.Of.Kernel
-			}
-		}
+		u = t.asOrderedUndo(u, order)
 	case ready.Plan != nil:
 		r.Plan, u.Search, u.Watch = ready.Plan, newSearch(ready.Plan, t.j.Desired.Confirm), t.j.Desired.Watch
 	}
+	r.Kind, r.Update = RecordUpdateBegun, &u
 	return t.note(r, "about to "+t.what())
+}
+
+// asOrderedUndo returns a new update as the undo of the set that the order names.
+// It will start the services that went down with that set.
+func (t *turn) asOrderedUndo(u Update, order packages.Order) Update {
+	ready := t.o.Ready.Update
+	u.Of, u.TrialState = t.j.Installed[Undoable(t.j.Installed, order)], TrialState{Undo: true}
+	u.OrderedUndo = OrderedUndo{Undoes: ready.Undoes, Stays: ready.Stays, WhyStays: ready.WhyStays, Guarded: t.j.Desired.Guarded}
+	last := t.j.Update
+	setHasFailed := last != nil && last.Step == StepFailed && last.Of.Set == order.Set
+	if setHasFailed {
+		u.Stopped = last.Failed()
+	}
+	u.Stopped = unionOfUnits(u.Stopped, servicesToRenew(t.o.Update.Troubles))
+	if len(u.Undoes) > 0 {
+		u.Of.Kernel = ""
+	}
+	for _, w := range u.Undoes {
+		if w.Kernel && u.Of.Kernel != t.o.Kernel.Release {
+			u.Of.From, u.Of.Kernel = w.Of.From, w.Of.Kernel
+		}
+	}
+	return u
 }
 
 // updating takes an update to its end, whatever is ordered meanwhile: half of one is worse than all or none.
@@ -225,20 +235,29 @@ func (t *turn) updating() bool {
 		return true
 	case u.Step == StepReboot:
 		return t.rebootForUpdate(u)
-	case u.Step != StepChange:
-	case u.Cuts >= maxCuts:
-		return t.advance(u.fail(fmt.Sprintf("the host went down %d times during the installation", u.Cuts)), "giving up the installation")
-	case u.Of.Kernel != t.o.Kernel.Release || !u.removesKernel(t.j.Plan):
-	case u.Back && u.Cuts == maxCuts-1:
-		return t.advance(u.fail("kernel "+u.Of.From+" did not boot"), "cannot leave the update's kernel")
-	default:
-		if u.Back { // the power may have failed before the boot loader was told
-			u.Cuts++
-		}
-		u.Release, u.Back = u.Of.From, true
-		return t.advance(u.to(StepReboot), "the running kernel is part of the update")
+	case u.Step == StepChange:
+		return t.changePackages(u)
 	}
 	return t.performStep(u)
+}
+
+// changePackages runs the package manager. A host first leaves a kernel that the step would remove.
+func (t *turn) changePackages(u Update) bool {
+	if u.Cuts >= maxCuts {
+		return t.advance(u.fail(fmt.Sprintf("the host went down %d times during the installation", u.Cuts)), "giving up the installation")
+	}
+	removesRunningKernel := u.Of.Kernel == t.o.Kernel.Release && u.removesKernel(t.j.Plan)
+	if !removesRunningKernel {
+		return t.performStep(u)
+	}
+	if u.Back && u.Cuts == maxCuts-1 {
+		return t.advance(u.fail("kernel "+u.Of.From+" did not boot"), "cannot leave the update's kernel")
+	}
+	if u.Back { // the power may have failed before the boot loader was told
+		u.Cuts++
+	}
+	u.Release, u.Back = u.Of.From, true
+	return t.advance(u.to(StepReboot), "the running kernel is part of the update")
 }
 
 func (t *turn) performStep(u Update) bool {
@@ -281,10 +300,12 @@ func (u Update) stepID() string {
 func (t *turn) rebootForUpdate(u Update) bool {
 	r := t.o.Ready
 	asked := r.Nonce == u.stepID()
-	switch able := slices.Contains(t.o.Abilities, wire.ActionReboot); {
-	case !able:
+	objected := asked && r.Passing
+	outOfPatience := !u.Back && t.now >= u.Since+t.o.Update.Patience // the way back from a kernel waits without a limit
+	switch {
+	case !slices.Contains(t.o.Abilities, wire.ActionReboot):
 		r = Ready{Not: cmp.Or(t.o.Unable, "reboots are not enabled on this host")}
-	case asked && r.Passing && !u.Back && t.now >= u.Since+t.o.Update.Patience:
+	case objected && outOfPatience: // the objection stands
 	case !asked || r.Until <= t.now:
 		return t.do(Action{Kind: Prepare, Phase: wire.PhasePerforming, Does: wire.ActionReboot, Object: u.Release, Nonce: u.stepID(), After: soon, Reason: "preparing to reboot"})
 	case r.Passing:
@@ -292,7 +313,8 @@ func (t *turn) rebootForUpdate(u Update) bool {
 	}
 	switch {
 	case r.Not == "":
-		if u.Release = cmp.Or(r.Run, u.Release, t.o.Kernel.Release); u.bringsKernel(t.j.Plan) && !u.Back && u.Release != u.Of.From {
+		u.Release = cmp.Or(r.Run, u.Release, t.o.Kernel.Release)
+		if u.bringsKernel(t.j.Plan) && !u.Back && u.Release != u.Of.From {
 			u.Of.Kernel = u.Release
 		}
 		return t.advance(u.to(StepBooting), "about to reboot")
@@ -305,62 +327,12 @@ func (t *turn) rebootForUpdate(u Update) bool {
 	return t.advance(u.withoutReboot(), "leaving the reboot pending: "+r.Not)
 }
 
-func (t *turn) verifyUpdate(u Update) bool {
-	running := t.o.Kernel.Release
-	if t.o.Probes.Known {
-		u.Downtime = t.o.Update.Downtime
-	}
-	switch p := t.o.Probes; {
-	case u.Release != "" && u.Release != running:
-		return t.advance(u.bootFailed(t.j.Plan, reason.PackageUnhealthy, fmt.Sprintf("%skernel %s failed to boot and the host fell back to %s: %s", Unhealthy, u.Release, running,
-			cmp.Or(t.j.OrderedAction.Words, "no crash log was found"))), "the kernel failed to boot")
-	case !p.Known:
-		return t.do(Action{Kind: Probe, Phase: wire.PhaseVerifying, After: soon * 2, Reason: with("running health checks", p.Lacking)})
-	case p.Failed != "" && !u.Revived && len(t.o.Update.Fault.KnockedOver) > 0:
-		u.Revived, u.Units = true, t.o.Update.Fault.KnockedOver
-		u.Stopped = unionOfUnits(u.Stopped, u.Units)
-		return t.advance(u.to(StepRestart), "starting the services that went down during the update")
-	case p.Failed != "" && len(u.Postponed) > 0 && len(u.Search.Retest) == 0:
-		return t.advance(u.catchUp(true), "restarting the other services, in case they are the cause")
-	case p.Failed != "" && u.needsRepair(t.o.Update.Fault) && slices.Contains(t.o.Abilities, wire.ActionReboot):
-		u.Repaired, u.Units = true, nil
-		return t.advance(u.to(StepReboot), "the old packages have not brought back what was lost: "+p.Failed)
-	case p.Failed != "":
-		if u.Undo && t.j.blamesAction(p) {
-			u.Broke = u.withStaying(t.j.Plan, p.Failed, wire.MaxSymptom)
-		}
-		return t.advance(u.trialFailed(t.j.Plan, reason.PackageUnhealthy, Unhealthy+p.Failed, t.o.Update.Fault), Unhealthy+p.Failed)
-	}
-	u.Services.Restart = unionOfUnits(u.Services.Restart, t.o.Update.Renewed)
-	u.Persisted = t.o.Probes.Forgiven
-	u.Outside = slices.DeleteFunc(slices.Clone(t.o.Update.Troubles), func(x Trouble) bool { return x.Nonce != u.Nonce })
-	if u.Release != "" { // the reboot has renewed every service
-		u.Services.Left = nil
-	}
-	next, more := u.trialPassed(t.j.Plan, t.now-u.Since > trialTime(t.o.Update.Patience))
-	if !more && len(u.Postponed) > 0 {
-		return t.advance(u.catchUp(false), "restarting the other services with the result of the search")
-	}
-	switch u = next; {
-	case more:
-		return t.advance(u, "the health checks pass with a part of the update")
-	case (u.Release != "" || u.Search != nil && u.Of.Kernel == running) && t.o.Default != running:
-		return t.makeDefault()
-	case !u.Undo:
-		return t.advance(u.kept(t.j, t.o.Update.Restarts, t.now), "packages updated")
-	case u.Redoing:
-		return t.advance(u.to(StepReverted), "the newer packages have repaired the host")
-	case u.Cause == "":
-		return t.advance(u.to(StepDone), "package update reverted")
-	}
-	return t.advance(u.to(StepReverted), "package update reverted")
-}
-
 // awaitsList delays the end of an ordered undo until the report has the updates that are pending
 // again, because the server then decides at once whether the host needs them. It is back in rotation meanwhile.
 func (t *turn) awaitsList(open bool) bool {
 	u := t.j.Update
-	if !open || !t.o.Update.Listing || u == nil || u.Nonce != t.j.Desired.Nonce || !u.Undo || t.now >= u.Since+listWithin {
+	justUndone := u.isFor(t.j.Desired.Nonce) && u.Undo && t.now < u.Since+listWithin
+	if !open || !justUndone || !t.o.Update.Listing {
 		return false
 	}
 	return t.rest(wire.PhaseVerifying, soon, "listing the pending updates")
@@ -369,7 +341,7 @@ func (t *turn) awaitsList(open bool) bool {
 // returnsAfterRevert puts a host back in rotation that has undone its update, before it reports the failure.
 func (t *turn) returnsAfterRevert() bool {
 	u := t.j.Update
-	return u != nil && u.Nonce == t.j.Desired.Nonce && u.Step == StepReverted && t.enter(false)
+	return u.isFor(t.j.Desired.Nonce) && u.Step == StepReverted && t.enter(false)
 }
 
 func (t *turn) advance(u Update, why string) bool {

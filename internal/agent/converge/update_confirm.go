@@ -40,7 +40,8 @@ func (s Search) mayRetest(p *Plan, v Verdict) bool {
 		return len(s.Good) > 0
 	}
 	holdsData := packages.DataStore(e.Symptom.Unit) || len(v.Units.among(p.dataStores())) > 0
-	return s.Confirm && packages.Culprit(v.Code) && !holdsData && e.NextTry(0) == verdict.NextRun
+	safeToRepeat := !holdsData && e.NextTry(0) == verdict.NextRun
+	return s.Confirm && packages.Culprit(v.Code) && safeToRepeat
 }
 
 func (p *Plan) dataStores() Units {

@@ -31,7 +31,12 @@ func (u Update) Failed() []string {
 // postponed returns those of the stale services that this trial does not restart yet.
 func (u Update) postponed(stale []string) []string {
 	s := u.Search
-	if s == nil || s.Entangled || s.failedService() == "" || u.Undo || s.Last || len(s.risked()) > 0 {
+	followsOneService := s != nil && !s.Entangled && s.failedService() != ""
+	if !followsOneService {
+		return nil
+	}
+	noTrialMayFollow := u.Undo || s.Last || len(s.risked()) > 0
+	if noTrialMayFollow {
 		return nil
 	}
 	return withoutUnits(stale, u.Units, []string{s.failedService()})
@@ -39,7 +44,8 @@ func (u Update) postponed(stale []string) []string {
 
 // catchUp restarts the postponed services. After a failure, it restarts the trial's own services again too.
 func (u Update) catchUp(failed bool) Update {
-	if u.CaughtUp = failed; !failed {
+	u.CaughtUp = failed
+	if !failed {
 		u.Units = nil
 	}
 	u.Units, u.Postponed = unionOfUnits(u.Units, u.Postponed), nil
@@ -80,7 +86,8 @@ func (p *Plan) leadsOf(names []string) (units []int) {
 // other services, and the data stores. It leaves out the owners of the failed service.
 func (s Search) spared(p *Plan) (late, last Units) {
 	last = p.dataStores()
-	if late = last; s.failedService() != "" {
+	late = last
+	if s.failedService() != "" {
 		late = last.plus(p.where(func(u PlanUnit) bool { return u.Serves }))
 	}
 	if len(s.Guesses) > 0 {

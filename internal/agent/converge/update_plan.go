@@ -19,6 +19,9 @@ type Plan struct {
 	Misconfigured []Misconfigured `json:"misconfigured,omitempty"`
 }
 
+// isFor reports whether the plan is that of the order with the given nonce. p may be nil.
+func (p *Plan) isFor(nonce string) bool { return p != nil && p.Nonce == nonce }
+
 // Misconfigured is a service whose configuration on disk fails its test.
 type Misconfigured struct {
 	Unit   string `json:"unit"`

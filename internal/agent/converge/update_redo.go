@@ -12,7 +12,8 @@ import (
 
 // mayRedo reports whether an undo that has broken the host goes back to the newer packages. A kernel does not.
 func (u Update) mayRedo() bool {
-	return u.Guarded && u.Harm == "" && len(u.Undoes) > 0 && u.Of.Kernel == ""
+	reversible := len(u.Undoes) > 0 && u.Of.Kernel == ""
+	return u.Guarded && u.Harm == "" && reversible
 }
 
 // redo begins that. The services of the fault are started afterwards.
@@ -27,8 +28,9 @@ func (u Update) redoFailed(f Fault) Update {
 	return u.again(f)
 }
 
+// again begins the next trial of a guarded undo. All of its trials share one repair by reboot.
 func (u Update) again(f Fault) Update {
-	u.Restored, u.Revived, u.Broke, u.Cuts, u.Halted = false, false, "", 0, nil
+	u.TrialState = TrialState{Undo: true, Repaired: u.Repaired}
 	u.Stopped = unionOfUnits(u.Stopped, f.Stopped)
 	if f.Service != "" {
 		u.Stopped = unionOfUnits(u.Stopped, []string{f.Service})

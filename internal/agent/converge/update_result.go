@@ -16,73 +16,97 @@ const cannotReturn = "cannot return to rotation"
 
 // Outcome returns the UpdateResult and the Code of a report. last is the newest action with a Phase.
 func (j *Journal) Outcome(o *Observed, last Action) (*wire.UpdateResult, reason.Code) {
-	var code reason.Code
-	switch last.Phase {
-	case wire.PhaseApplied, wire.PhaseFailed, wire.PhaseRefused:
-	default:
-		if code = last.Code; code == "" && strings.HasPrefix(last.Reason, "cannot ") {
-			code = reason.AgentBlocked
-		}
-		return nil, code
-	}
-	if last.Phase == wire.PhaseRefused && j.failedBefore(o) {
+	refused, failed := last.Phase == wire.PhaseRefused, last.Phase == wire.PhaseFailed
+	ended := refused || failed || last.Phase == wire.PhaseApplied
+	switch {
+	case !ended && last.Code == "" && strings.HasPrefix(last.Reason, "cannot "):
+		return nil, reason.AgentBlocked
+	case !ended:
+		return nil, last.Code
+	case refused && j.failedBefore(o):
 		return nil, reason.PolicyCheckFailing
+	case j.Desired.Action == wire.ActionPackages:
+		return j.packagesOutcome(o, last.Phase)
+	case refused && o.Ready.Nonce == j.Desired.Nonce:
+		return j.failureAfterCut(), o.Ready.Code
+	case failed && last.Code != "":
+		return j.failureAfterCut(), reason.RuleUpdateUnhealthy
 	}
-	d := &j.Desired
-	if d.Action != wire.ActionPackages {
-		if last.Phase == wire.PhaseRefused && o.Ready.Nonce == d.Nonce {
-			code = o.Ready.Code
-		}
-		if last.Phase == wire.PhaseFailed && last.Code != "" {
-			code = reason.RuleUpdateUnhealthy
-		}
-		return j.failureAfterCut(), code
+	return j.failureAfterCut(), ""
+}
+
+// packagesOutcome is Outcome for a packages order that has ended in the given phase.
+func (j *Journal) packagesOutcome(o *Observed, phase wire.Phase) (*wire.UpdateResult, reason.Code) {
+	d, u, p := &j.Desired, j.Update, j.Plan
+	begun := u.isFor(d.Nonce)
+	r := &wire.UpdateResult{Nonce: d.Nonce, Persisted: begun && u.unrepaired(),
+		Changed: slices.ContainsFunc(j.Installed, func(s InstalledSet) bool { return s.Nonce == d.Nonce })}
+	if begun && d.Packages.Undo {
+		undoDidNotHelp := u.Restored && u.Step == StepFailed
+		r.Persisted, r.Redone = u.Persisted || undoDidNotHelp, u.Redone()
 	}
-	r := &wire.UpdateResult{Nonce: d.Nonce, Changed: slices.ContainsFunc(j.Installed, func(s InstalledSet) bool { return s.Nonce == d.Nonce })}
-	r.Persisted = j.Update.unrepaired() && j.Update.Nonce == d.Nonce
-	if u := j.Update; u != nil && u.Nonce == d.Nonce && d.Packages.Undo {
-		r.Persisted = u.Persisted || u.Restored && u.Step == StepFailed
-		if r.Redone = u.Redone(); r.Redone {
-			return r, reason.RevertFailed
+	var code reason.Code
+	switch {
+	case r.Redone:
+		code = reason.RevertFailed
+	case phase == wire.PhaseRefused && o.Ready.Nonce == d.Nonce:
+		code = o.Ready.Code
+		if prepared := o.Ready.Update.Plan; prepared != nil && code != "" {
+			r.LeftOut = prepared.leftOut(Verdict{Units: prepared.all(), Code: code, Detail: o.Ready.Not})
 		}
-	}
-	switch u, p := j.Update, j.Plan; {
-	case last.Phase == wire.PhaseRefused && o.Ready.Nonce == d.Nonce:
-		if p, code = o.Ready.Update.Plan, o.Ready.Code; p != nil && code != "" {
-			r.LeftOut = p.leftOut(Verdict{Units: p.all(), Code: code, Detail: o.Ready.Not})
-		}
-	case u != nil && u.Nonce == d.Nonce && len(u.Stays) > 0:
+	case begun && len(u.Stays) > 0:
 		r.LeftOut = FitLeftOut([]packages.LeftOut{{Packages: u.Stays, Code: reason.NoWayBack, Detail: u.WhyItStays()}})
-	case p == nil || p.Nonce != d.Nonce:
-		r.Changed = r.Changed || d.Acted && !d.Packages.Undo && !slices.Contains(j.Nonces, d.Nonce) // the server's word counts if the journal was lost
-	case u == nil || u.Nonce != d.Nonce || u.Search == nil:
+	case !p.isFor(d.Nonce):
+		// The server knows that the host has installed the set, and the journal does not.
+		journalLost := d.Acted && !d.Packages.Undo && !slices.Contains(j.Nonces, d.Nonce)
+		r.Changed = r.Changed || journalLost
+	case !begun || u.Search == nil:
 		r.LeftOut = p.leftOut()
 	default:
-		s := u.Search
-		r.LeftOut, r.Installations, r.UnitLog, r.Output = p.leftOut(u.verdicts(p)...), s.Installations, s.UnitLog, s.Output
-		switch {
-		case last.Phase != wire.PhaseFailed:
-		case u.Step == StepFailed && !u.Undo:
-			code = reason.PackageUnhealthy
-		case u.Undo && !u.Restored:
-			code = reason.RevertFailed
-		case u.Undo && s.Last:
-			code = s.Verdict.Code
-		case u.Undo && len(s.Rejected) > 0:
-			code = s.Rejected[0].Code
+		u.describeSearch(p, r)
+		if phase == wire.PhaseFailed {
+			code = u.failureCode()
 		}
 	}
 	return r, code
 }
 
+// describeSearch adds the results of the update's search to r.
+func (u Update) describeSearch(p *Plan, r *wire.UpdateResult) {
+	s := u.Search
+	r.LeftOut, r.Installations, r.UnitLog, r.Output = p.leftOut(u.verdicts(p)...), s.Installations, s.UnitLog, s.Output
+}
+
+// failedInRotation reports whether the update has passed its health checks, and failed during the soak.
+func (u Update) failedInRotation() bool { return u.Step == StepFailed && !u.Undo }
+
+// failureCode returns why an update with a search has failed, or "".
+func (u Update) failureCode() reason.Code {
+	switch s := u.Search; {
+	case u.failedInRotation():
+		return reason.PackageUnhealthy
+	case u.undoIncomplete():
+		return reason.RevertFailed
+	case u.Undo && s.Last:
+		return s.Verdict.Code
+	case u.Undo && len(s.Rejected) > 0:
+		return s.Rejected[0].Code
+	}
+	return ""
+}
+
 // failureAfterCut returns the result of an update that has failed under a later live patch, or nil.
 func (j *Journal) failureAfterCut() *wire.UpdateResult {
-	u, p := j.Update, j.Plan
-	if !j.soakWasCut() || u.Step != StepFailed || u.Undo || u.Search == nil || p == nil || p.Nonce != u.Nonce {
+	u := j.Update
+	if !j.soakWasCut() || !u.failedInRotation() {
 		return nil
 	}
-	s := u.Search
-	return &wire.UpdateResult{Nonce: u.Nonce, Changed: true, LeftOut: p.leftOut(u.verdicts(p)...), Installations: s.Installations, UnitLog: s.UnitLog, Output: s.Output}
+	if u.Search == nil || !j.Plan.isFor(u.Nonce) {
+		return nil
+	}
+	r := &wire.UpdateResult{Nonce: u.Nonce, Changed: true}
+	u.describeSearch(j.Plan, r)
+	return r
 }
 
 // verdicts returns why each unit is left out. The update must have a search.
@@ -100,7 +124,8 @@ func (u Update) verdicts(p *Plan) []Verdict {
 		}
 	}
 	undecided := Verdict{Units: rest, Code: s.Verdict.Code, Detail: s.Verdict.Detail, Evidence: s.Verdict.Evidence}
-	if undecided.Evidence.Isolated = false; undecided.Code == reason.PackageSuspected && undecided.Evidence.Failures == 0 {
+	undecided.Evidence.Isolated = false
+	if undecided.Code == reason.PackageSuspected && undecided.Evidence.Failures == 0 {
 		undecided.Evidence = verdict.Evidence{Symptom: s.Symptom, Failures: 1}
 	}
 	all = append(all, s.splitByReach(undecided)...)

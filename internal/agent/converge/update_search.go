@@ -121,6 +121,9 @@ func newSearch(p *Plan, confirm bool) *Search {
 func (s Search) unwanted() Units { return s.Have.minus(s.Want).plus(s.Dirty).minus(s.Fixed) }
 func (s Search) missing() Units  { return s.Want.minus(s.Have) }
 
+// passedBefore reports whether the combination on trial has no unit beyond those that have passed.
+func (s Search) passedBefore() bool { return len(s.Want.minus(s.Good)) == 0 }
+
 func (s Search) rejected() (units Units) {
 	for _, v := range s.Rejected {
 		units = units.plus(v.Units)
@@ -129,7 +132,8 @@ func (s Search) rejected() (units Units) {
 }
 
 func (s Search) try(units Units) Search {
-	if s.Want = units; len(units) > 0 {
+	s.Want = units
+	if len(units) > 0 {
 		s.Installations++
 	}
 	return s
@@ -170,7 +174,7 @@ func (s Search) failed(p *Plan, v Verdict, guesses ...Units) Search {
 	switch {
 	case len(s.Retest) > 0:
 		return s.retestFailed(v)
-	case len(s.Want.minus(s.Good)) == 0: // it passed before, so the results cannot be trusted
+	case s.passedBefore(): // the results cannot be trusted
 		s.Rejected = nil
 		return s.abandon(v.undecided())
 	}
@@ -190,7 +194,7 @@ func (v Verdict) undecided() Verdict {
 // damaged returns the trial that follows one with a lasting loss. Every other combination would fail
 // too, so the host first goes back to the last good one. The trials from there on only install.
 func (s Search) damaged(p *Plan, v Verdict, guesses ...Units) Search {
-	if len(s.Want.minus(s.Good)) == 0 || len(s.Retest) > 0 || s.Installations >= MaxInstallations-2 {
+	if s.passedBefore() || len(s.Retest) > 0 || s.Installations >= MaxInstallations-2 {
 		return s.failed(p, v, guesses...)
 	}
 	s.Bad, s.Verdict, s.Guesses = s.Want, v, guesses
@@ -223,7 +227,8 @@ func (s Search) withoutUndo(p *Plan, stuck Units, cause string, restored bool) S
 	if s.Symptom.Code.Outside() && restored {
 		v.Code = reason.PackageManagerFailed
 	}
-	if s.Rejected = others; s.Last {
+	s.Rejected = others
+	if s.Last {
 		s.Rejected, s.Want = append(others, v), s.Want.minus(p.WithDependents(stuck))
 		return s
 	}
@@ -232,7 +237,8 @@ func (s Search) withoutUndo(p *Plan, stuck Units, cause string, restored bool) S
 
 // passed returns the trial that follows a successful one, or false if the search is over.
 func (s Search) passed(p *Plan) (Search, bool) {
-	if s.Good, s.Passed = s.Want, true; s.Last {
+	s.Good, s.Passed = s.Want, true
+	if s.Last {
 		return s, false
 	}
 	next := s.acquitted().next(p)

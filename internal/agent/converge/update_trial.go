@@ -32,17 +32,19 @@ func (u Update) VerifyWithin(usual time.Duration) time.Duration {
 	if u.Harm != "" && !u.Redoing { // both versions have had the usual time
 		return trialTime(usual)
 	}
-	if u.Search == nil || u.Search.Patient || u.Search.Last || u.Undo || u.Cause == "" {
-		return usual
+	if u.narrowsDown() && !u.Search.Patient && !u.Search.Last {
+		return trialTime(usual)
 	}
-	return trialTime(usual)
+	return usual
 }
+
+// narrowsDown reports whether the trial has some of the new packages, after an earlier one has failed.
+func (u Update) narrowsDown() bool { return u.Search != nil && !u.Undo && u.Cause != "" }
 
 // trying begins the next trial of a search.
 func (u Update) trying(s Search, cause string) Update {
 	u.Search, u.Cause = &s, cmp.Or(u.Cause, wire.Line(cause, maxCause))
-	u.Undo, u.Restored, u.Cuts, u.Reset, u.Repaired = len(s.Want) == 0, false, 0, false, false
-	u.Revived, u.Halted, u.Postponed, u.CaughtUp = false, nil, nil, false
+	u.TrialState = TrialState{Undo: len(s.Want) == 0}
 	return u.to(StepChange)
 }
 
@@ -90,7 +92,7 @@ func (u Update) abandon(code reason.Code, cause string) Update {
 // trialFailed goes on with the search after an installation or a health check has failed.
 func (u Update) trialFailed(p *Plan, code reason.Code, cause string, f Fault) Update {
 	excused := u.Step == StepVerify && u.Broke == ""
-	harmed := code == reason.PackageUnhealthy && !excused || len(f.Scripts) > 0
+	harmed := (code == reason.PackageUnhealthy && !excused) || len(f.Scripts) > 0
 	switch {
 	case u.Redoing:
 		return u.redoFailed(f)
@@ -108,22 +110,23 @@ func (u Update) trialFailed(p *Plan, code reason.Code, cause string, f Fault) Up
 	}
 	u.Search, code = &s, cmp.Or(f.Code, code)
 	evidence := verdict.Evidence{Symptom: f.Symptom, Failures: 1}
-	switch undoing := u.Step == StepChange && len(s.unwanted()) > 0; {
-	case undoing:
+	installing := u.Step == StepChange
+	switch {
+	case installing && len(s.unwanted()) > 0:
 		return u.undoFailed(p, cause, f)
 	case u.Undo:
 		return u.fail(cause)
 	case code == reason.PackageNoSpace:
 		return u.abandon(code, cause)
-	case u.Release != "" && u.Release == u.Of.Kernel && u.Step != StepChange && len(p.kernel()) == 0: // the host also booted a kernel from before the update
+	case !installing && u.bootedPendingKernel(p): // the kernel may be the cause, and no trial can do without it
 		return u.fail(cause)
-	case u.Step == StepChange:
+	case installing:
 		s = s.worked(false)
 		s.Failing = s.Failing.plus(p.containing(f.Scripts))
 	}
 	if len(s.risked()) > 0 {
 		cause = u.withStaying(p, cause, wire.MaxLeftOutDetail)
-		return u.trying(s.riskFailed(p, Verdict{Code: code, Detail: cause, Evidence: evidence}, f, u.Step == StepChange), cause)
+		return u.trying(s.riskFailed(p, Verdict{Code: code, Detail: cause, Evidence: evidence}, f, installing), cause)
 	}
 	guesses := []Units{p.containing(f.Owners), p.containing(f.Modules), p.containing(f.Libraries)}
 	s.Leads = p.leadsOf(f.Logged)
@@ -135,6 +138,11 @@ func (u Update) trialFailed(p *Plan, code reason.Code, cause string, f Fault) Up
 		return u.trying(s.damaged(p, v, guesses...), cause)
 	}
 	return u.trying(s.failed(p, v, guesses...), cause)
+}
+
+// bootedPendingKernel reports whether the trial's reboot has started a kernel that was installed before the update.
+func (u Update) bootedPendingKernel(p *Plan) bool {
+	return u.Release != "" && u.Release == u.Of.Kernel && len(p.kernel()) == 0
 }
 
 // undoFailed goes on with the search after the package manager has failed to undo some units.
@@ -155,13 +163,16 @@ func (u Update) undoFailed(p *Plan, cause string, f Fault) Update {
 // needsRepair reports whether a reboot is the next try against a lasting loss. That is so once the
 // host is back at a combination that has worked.
 func (u Update) needsRepair(f Fault) bool {
-	back := u.Undo || u.Search != nil && len(u.Search.Want.minus(u.Search.Good)) == 0
-	return f.Lasting && back && u.mayReboot() && !u.Repaired && u.Release == ""
+	workedBefore := u.Undo || (u.Search != nil && u.Search.passedBefore())
+	rebootUntried := u.mayReboot() && !u.Repaired && u.Release == ""
+	return f.Lasting && workedBefore && rebootUntried
 }
 
 // bootFailed leaves out the kernel that the host could not boot, if the update brought it.
 func (u Update) bootFailed(p *Plan, code reason.Code, cause string) Update {
-	if u.Search == nil || u.Search.Last || u.Undo || u.Back || u.Release != u.Of.Kernel || len(p.kernel().among(u.Search.Want)) == 0 {
+	searchCanGoOn := u.Search != nil && !u.Search.Last && !u.Undo
+	bootedNewKernel := !u.Back && u.Release == u.Of.Kernel
+	if !searchCanGoOn || !bootedNewKernel || len(p.kernel().among(u.Search.Want)) == 0 {
 		return u.fail(cause)
 	}
 	v := Verdict{Units: p.kernel(), Code: code, Detail: wire.Line(cause, wire.MaxLeftOutDetail)}
@@ -179,8 +190,8 @@ func (u Update) trialPassed(p *Plan, slow bool) (Update, bool) {
 	}
 	s := *u.Search
 	s.Entangled = s.Entangled || u.CaughtUp
-	retested := slices.ContainsFunc(s.Rejected, func(v Verdict) bool { return v.Retested })
-	if slow && u.Undo && !s.Patient && !s.Last && !retested && s.Installations > 1 { // the earlier trials may have failed only for lack of time
+	slowWithoutUpdates := slow && u.Undo
+	if slowWithoutUpdates && s.mayHaveLackedTime() {
 		s.Patient, s.Rejected, s.Bad = true, nil, Search{}.stage(p)
 	}
 	s, more := s.passed(p)
@@ -189,6 +200,13 @@ func (u Update) trialPassed(p *Plan, slow bool) (Update, bool) {
 	}
 	u.Search = &s
 	return u, false
+}
+
+// mayHaveLackedTime reports whether the search has rejected units in short trials only, and can still start again.
+func (s Search) mayHaveLackedTime() bool {
+	hadShortTrials := !s.Patient && s.Installations > 1
+	retested := slices.ContainsFunc(s.Rejected, func(v Verdict) bool { return v.Retested })
+	return hadShortTrials && !retested && !s.Last
 }
 
 // bringsKernel reports whether the combination on trial is to run Of.Kernel.
@@ -211,7 +229,7 @@ func (u Update) kernelPassed(p *Plan) bool {
 
 // removesKernel reports whether StepChange is about to take Of.Kernel away.
 func (u Update) removesKernel(p *Plan) bool {
-	return u.Undo || u.Search != nil && len(p.kernel().among(u.Search.unwanted())) > 0
+	return u.Undo || (u.Search != nil && len(p.kernel().among(u.Search.unwanted())) > 0)
 }
 
 // kept begins the watch of the combination that has passed.

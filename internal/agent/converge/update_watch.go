@@ -39,7 +39,8 @@ type Trouble struct {
 func (j *Journal) Watched(now time.Duration) (sets []InstalledSet) {
 	for _, set := range j.Installed {
 		soaking := j.Watching() && set.Nonce == j.Update.Nonce
-		if soaking || set.Watch != nil && j.StartTimes.Before+now < set.Watch.Until {
+		inWatchPeriod := set.Watch != nil && j.StartTimes.Before+now < set.Watch.Until
+		if soaking || inWatchPeriod {
 			sets = append(sets, set)
 		}
 	}

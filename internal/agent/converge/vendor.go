@@ -37,7 +37,8 @@ func (t *turn) vendorPatch() bool {
 	if ok && c != nil && c.Nonce == d.Nonce {
 		return t.vendorOutcome(*c)
 	}
-	if !ok || t.j.LastSatisfied == d.Nonce || slices.Contains(t.j.Nonces, d.Nonce) || d.Acted {
+	actedOn := t.j.LastSatisfied == d.Nonce || slices.Contains(t.j.Nonces, d.Nonce) || d.Acted
+	if !ok || actedOn {
 		return false
 	}
 	at := t.j.vendorLevelAt(order)
@@ -70,7 +71,9 @@ func (t *turn) vendorOutcome(c VendorChange) bool {
 	switch {
 	case c.Cause != "":
 		return t.failed(c.Symptom, c.Cause)
-	case c.Order.Undo || t.j.Turning != TurningNot || t.staysOut() || t.target != "":
+	case c.Order.Undo, t.target != "": // the vendor's level is not what the host is to run
+		return false
+	case t.j.Turning != TurningNot, t.staysOut(): // the return to rotation reports its own progress
 		return false
 	case c.Step == VendorWatch:
 		return t.wait(wire.PhaseApplied, c.Since+t.o.Limits.Proven-t.now, "%s level %s is active; watching for crashes", c.Order.Vendor, c.Order.Level)

@@ -96,7 +96,10 @@ func (c VendorChange) reverted(runs string) VendorChange {
 
 // OnTrial reports whether the level is new, so that a crash is held against it.
 func (c *VendorChange) OnTrial() bool {
-	return c != nil && (c.Step == VendorApply || c.Step == VendorVerify || c.Step == VendorWatch)
+	if c == nil {
+		return false
+	}
+	return c.Step == VendorApply || c.Step == VendorVerify || c.Step == VendorWatch
 }
 
 func foldVendorBegun(j Journal, r Record) (Journal, error) {
@@ -132,8 +135,9 @@ func (j Journal) withVendor(c VendorChange, now time.Duration) Journal {
 	if at := j.vendorLevelAt(c.Order); c.Reverted && at >= 0 {
 		j.VendorLevels = slices.Delete(slices.Clone(j.VendorLevels), at, at+1)
 	}
-	known := c.Cause != "" || c.Step == VendorWatch || c.Step == VendorKeep || c.Step == VendorDone
-	if known && j.OrderedAction != nil && j.OrderedAction.Nonce == c.Nonce && !j.OrderedAction.Done {
+	verified := c.Step == VendorWatch || c.Step == VendorKeep || c.Step == VendorDone
+	outcomeKnown := verified || c.Cause != ""
+	if outcomeKnown && j.vendorOpen() {
 		cold := j.Cold || c.Booted
 		j = j.actionDone()
 		if j.Cold = cold; !c.Booted { // after a reboot, the usual health checks follow
@@ -145,7 +149,10 @@ func (j Journal) withVendor(c VendorChange, now time.Duration) Journal {
 
 // vendorOpen reports whether the newest ordered action is a change that is still under way.
 func (j Journal) vendorOpen() bool {
-	return j.Vendor != nil && j.OrderedAction != nil && j.Vendor.Nonce == j.OrderedAction.Nonce && !j.OrderedAction.Done
+	if j.Vendor == nil || j.OrderedAction == nil {
+		return false
+	}
+	return j.Vendor.Nonce == j.OrderedAction.Nonce && !j.OrderedAction.Done
 }
 
 // vendorAfterBoot carries a change into a new boot, which the guard has left without the vendor's patches.
@@ -170,7 +177,8 @@ func (j Journal) vendorAfterBoot(r Record) Journal {
 
 // vendorAfterCrash reverts a new level after a kernel fault.
 func (j Journal) vendorAfterCrash(r Record) Journal {
-	if c := j.Vendor; c.OnTrial() && r.Crash != nil && r.Crash.Kind == wire.CrashOops && !j.Knows(r.Crash.ID) {
+	newOops := r.Crash != nil && r.Crash.Kind == wire.CrashOops && !j.Knows(r.Crash.ID)
+	if c := j.Vendor; c.OnTrial() && newOops {
 		return j.withVendor(c.unhealthy(verdict.BootFailed, "kernel fault: "+firstLine(r.Crash.Text)), r.Uptime)
 	}
 	return j
