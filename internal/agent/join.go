@@ -35,7 +35,7 @@ type JoinOptions struct {
 
 // Join enrols the host: it makes the host's key, redeems the token, and stores
 // the identity and the owner's settings. The publisher's key comes from the
-// operator's hand and never from the server (law 5).
+// operator's hand and never from the server.
 func Join(ctx context.Context, o JoinOptions) (client.Identity, error) {
 	s, err := loaded(o.Current, o.Folder)
 	if err != nil {

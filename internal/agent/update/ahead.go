@@ -68,7 +68,8 @@ func (u *Updater) downloadExpected(ctx context.Context) {
 func (u *Updater) resolve(ctx context.Context, set *packages.Set) (pkgmgr.Transaction, error) {
 	d := u.downloaded
 	u.downloaded = downloaded{set: set.Digest()}
-	if d.ok && d.set == set.Digest() && d.stamp == u.inputs() && (u.Ready == nil || u.Ready(d.Transaction)) {
+	stillValid := d.ok && d.set == set.Digest() && d.stamp == u.inputs()
+	if stillValid && (u.Ready == nil || u.Ready(d.Transaction)) {
 		return d.Transaction, nil
 	}
 	return u.prepareAllowed(ctx, set)

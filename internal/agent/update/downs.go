@@ -78,6 +78,11 @@ func (d Downs) Ignored() []string {
 	return units
 }
 
+// stoppedByChange reports whether a clean stop of the service is afloat's.
+func (d Downs) stoppedByChange(service string) bool {
+	return slices.Contains(d.Halted, service) || slices.Contains(d.Followed, service)
+}
+
 // KnockedOver returns the services that one more start may repair.
 func (d Downs) KnockedOver() []string {
 	units := slices.Clone(d.Followed)
@@ -139,7 +144,7 @@ func (u *Updater) Downs(ctx context.Context, of converge.InstalledSet, scope Sco
 	d = sortDowns(all, services, scope, u.Settle)
 	for _, name := range scope.Lost {
 		service := strings.TrimSuffix(name, ".socket") + ".service"
-		if !isSocket(name) || slices.Contains(d.Ignored(), name) || slices.Contains(d.Halted, service) || slices.Contains(d.Followed, service) {
+		if !isSocket(name) || slices.Contains(d.Ignored(), name) || d.stoppedByChange(service) {
 			continue
 		}
 		if end := u.lastEnd(ctx, name); end.Requested && end.Age < scope.Running {
@@ -180,7 +185,8 @@ func (u *Updater) unknownUnits(ctx context.Context, names []string, known []unit
 	}
 	all, err := u.Services.Services(ctx, names...)
 	return slices.DeleteFunc(all, func(p unit.Service) bool {
-		return p.Task && !p.Setup || p.State == unit.Stopped && p.Left == unit.Never
+		isJob, neverRan := p.Task && !p.Setup, p.State == unit.Stopped && p.Left == unit.Never
+		return isJob || neverRan
 	}), err
 }
 
@@ -217,7 +223,8 @@ func sortDowns(all []down, services []unit.Service, scope Scope, settle time.Dur
 	var failed, open []down
 	for _, s := range all {
 		clean, meantToRun := s.requested || s.State == unit.Stopped || s.ShutDown, s.Resident || s.ShutDown
-		neverSettled := !s.requested && meantToRun && !s.Task && s.Age < scope.Running && s.Age-s.Left < settle
+		daemonExited := !s.requested && meantToRun && !s.Task
+		neverSettled := daemonExited && s.Age < scope.Running && s.Age-s.Left < settle
 		byPackage := s.own && (s.requested || meantToRun)
 		instance := strings.Contains(s.Name, "@") // a package cannot be expected to start the instances that an administrator has made
 		switch {
@@ -253,13 +260,15 @@ func (d *Downs) follow(open, failed []down, scope Scope, settle time.Duration) [
 	// systemd passes a stop on only to the units that require the service. Others may exit without it.
 	pulledDown := func(s down, p unit.Service) bool {
 		needs := slices.Contains(s.Needs, p.Name)
-		restarted := slices.Contains(scope.Touched, p.Name) && p.Age < scope.Running || p.Age < scope.Changing
-		isDown := slices.Contains(d.Halted, p.Name) || slices.Contains(d.Followed, p.Name) || slices.ContainsFunc(failed, named(p.Name))
-		if needs && (isDown || restarted && s.Left < scope.Changing) { // the journal may not show the request yet
+		restarted := (slices.Contains(scope.Touched, p.Name) && p.Age < scope.Running) || p.Age < scope.Changing
+		isDown := d.stoppedByChange(p.Name) || slices.ContainsFunc(failed, named(p.Name))
+		stoppedInSameStep := restarted && s.Left < scope.Changing // the journal may not show the request yet
+		if needs && (isDown || stoppedInSameStep) {
 			return true
 		}
-		duringRestart := s.Left <= p.Left && s.Left+settle >= p.Age
-		return !s.requested && s.DependsOn(p.Name) && (isDown || restarted && duringRestart)
+		exitedDuringRestart := restarted && s.Left <= p.Left && s.Left+settle >= p.Age
+		mayHaveLackedIt := !s.requested && s.DependsOn(p.Name)
+		return mayHaveLackedIt && (isDown || exitedDuringRestart)
 	}
 	for {
 		i := slices.IndexFunc(open, func(s down) bool {

@@ -84,17 +84,20 @@ func (u *Updater) ChangeFault(of converge.InstalledSet, err error) (converge.Fau
 	if refused {
 		f.Code = refusal.Code
 	}
-	if f.Symptom.Code = verdict.ScriptFailed; refused || pkgmgr.IsOfHost(err) {
+	f.Symptom.Code = verdict.ScriptFailed
+	if refused || pkgmgr.IsOfHost(err) {
 		f.Symptom.Code = verdict.HostTrouble
 	}
 	t, _ := u.store.get(of.Tx) // without it there is no guess
 	for _, c := range t.Changes {
-		if slices.Contains(f.Scripts, c.Name) || len(f.Scripts) == 0 && names(message, c) {
+		if slices.Contains(f.Scripts, c.Name) || (len(f.Scripts) == 0 && names(message, c)) {
 			f.Owners = append(f.Owners, c.Name)
 		}
 	}
 	return f, errors.New(message)
 }
+
+var versionSuffix = lazy.Regexp(`^-[0-9]`)
 
 // names reports whether a message has a package as NAME, NAME:ARCH or NAME-VERSION. The name of
 // the package manager at its start does not count.
@@ -103,7 +106,8 @@ func names(message string, c pkgmgr.Change) bool {
 		word = strings.Trim(word, `"'(),;:`)
 		rest, ok := strings.CutPrefix(word, c.Name)
 		manager := i == 0 && slices.Contains([]string{"apt", "dpkg", "dnf", "rpm"}, word)
-		if ok && !manager && (rest == "" || rest == ":"+c.Arch || len(rest) > 1 && rest[0] == '-' && rest[1] >= '0' && rest[1] <= '9') {
+		wholeName := rest == "" || rest == ":"+c.Arch || versionSuffix().MatchString(rest)
+		if ok && wholeName && !manager {
 			return true
 		}
 	}

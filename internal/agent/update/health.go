@@ -167,13 +167,16 @@ func (r *Settling) judge(b baseline, services []unit.Service, settle, updating, 
 			s.Age = min(s.Age, checking)
 		}
 		var t *Trouble
-		switch exits, restarted := s.Restarts-r.first[s.Name], s.Age < updating; {
+		exits, restarted := s.Restarts-r.first[s.Name], s.Age < updating
+		neverExited := s.State != unit.Looping && s.Restarts == 0
+		youngAgain := s.Age < settle && checking >= 2*settle
+		startsOnDemand := !s.Resident && neverExited && youngAgain
+		switch {
 		case slices.Contains(r.Ignored, s.Name):
 		case s.State == unit.Failed, s.State == unit.Stopped && restarted && slices.Contains(b.Running, s.Name):
 			t = troubleOf(s)
 		case s.State == unit.Stopped, s.State == unit.Running && !restarted:
-		case s.State == unit.Running && s.Age >= settle,
-			s.State != unit.Looping && s.Restarts == 0 && s.Age < settle && checking >= 2*settle && !s.Resident: // it starts on demand, again and again
+		case s.State == unit.Running && s.Age >= settle, startsOnDemand:
 			if !slices.Contains(b.Restless, s.Name) {
 				restarts[s.Name] = s.Restarts
 			}
@@ -192,7 +195,8 @@ func (r *Settling) judge(b baseline, services []unit.Service, settle, updating, 
 		}
 		if t != nil {
 			starting = starting || t.Code == ""
-			if r.waiting = append(r.waiting, s.Name); worst == nil || t.Final && !worst.Final {
+			r.waiting = append(r.waiting, s.Name)
+			if worst == nil || (t.Final && !worst.Final) {
 				worst = t
 			}
 		}

@@ -117,7 +117,9 @@ func (u *Updater) Follow(ctx context.Context, interval time.Duration, running st
 		if u.tidy.Load() != nil && !stopped() {
 			u.unlessReserved(ctx, func() { u.removeOldKernels(ctx, running, *u.tidy.Swap(nil)) })
 		}
-		if order := u.dueOrder(answered); !first && u.refreshes() && (order != 0 || time.Now().After(refreshAt)) && !stopped() {
+		order := u.dueOrder(answered)
+		refreshDue := u.refreshes() && (order != 0 || time.Now().After(refreshAt))
+		if !first && refreshDue && !stopped() {
 			if !u.unlessReserved(ctx, func() { stale = u.refresh(ctx) }) {
 				continue
 			}

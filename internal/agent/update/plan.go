@@ -25,7 +25,7 @@ func planOf(t pkgmgr.Transaction, kernel string) *converge.Plan {
 				continue
 			}
 			unit.Packages = append(unit.Packages, c.Package)
-			unit.Kernel = unit.Kernel || kernel != "" && c.Kernel() == kernel
+			unit.Kernel = unit.Kernel || (kernel != "" && c.Kernel() == kernel)
 			if c.Source != "" && !slices.Contains(unit.Sources, c.Source) {
 				unit.Sources = append(unit.Sources, c.Source)
 			}

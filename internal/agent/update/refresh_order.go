@@ -31,7 +31,11 @@ func (u *Updater) OrderRefresh(o wire.RefreshOrder) {
 // dueOrder returns the ID of the order that is due, or 0. last is the one that was carried out before.
 func (u *Updater) dueOrder(last orderedRefresh) int64 {
 	o := u.ordered.Load()
-	if o == nil || o.id == last.id || time.Now().Before(o.at) || time.Since(last.at) < orderedRefreshGap {
+	if o == nil || o.id == last.id {
+		return 0
+	}
+	tooSoon := time.Now().Before(o.at) || time.Since(last.at) < orderedRefreshGap
+	if tooSoon {
 		return 0
 	}
 	return o.id

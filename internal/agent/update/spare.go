@@ -39,7 +39,7 @@ func (u *Updater) Spare(ctx context.Context, units, own []string, running time.D
 		if s.Runs() || s.State == unit.Looping || slices.Contains(own, s.Name) {
 			continue
 		}
-		ended := s.State == unit.Stopped && s.Resident || s.ShutDown
+		ended := (s.State == unit.Stopped && s.Resident) || s.ShutDown
 		shutDown := ended && s.Age-s.Left >= u.Settle // by a signal, or its own tool
 		if end := u.lastEnd(ctx, s.Name); end.Requested {
 			ages[s.Name] = end.Age

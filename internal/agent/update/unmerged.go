@@ -81,7 +81,8 @@ func findLeftFiles(root string) (found []leftFile) {
 			return fs.SkipDir
 		}
 		var st syscall.Stat_t
-		if err == nil && slices.Contains(unmergedSuffixes, filepath.Ext(name)) && packages.Printable(name) == name && syscall.Lstat(filepath.Join(root, name), &st) == nil {
+		reportable := slices.Contains(unmergedSuffixes, filepath.Ext(name)) && packages.Printable(name) == name
+		if err == nil && reportable && syscall.Lstat(filepath.Join(root, name), &st) == nil {
 			found = append(found, leftFile{packages.Unmerged{Path: "/" + name}, st.Ctim.Sec})
 		}
 		return nil
@@ -109,7 +110,8 @@ func (u *Updater) attribute(ctx context.Context, f *leftFile, s pkgmgr.Surveyor,
 	}
 	for _, p := range present {
 		at, recent := installed[p.Name]
-		if recent && at.Sub(changed) < sameUpdate && (slices.Contains(owners[edited], p.Name) || u.ucfOwner(edited) == p.Name) {
+		installedWithFile := recent && at.Sub(changed) < sameUpdate
+		if installedWithFile && (slices.Contains(owners[edited], p.Name) || u.ucfOwner(edited) == p.Name) {
 			secured, err := s.FromSecurity(ctx, []string{p.Name})
 			f.Release, f.Security = p.Release, len(secured) > 0
 			return err

@@ -212,8 +212,9 @@ func (u *Updater) prepare(ctx context.Context, set *packages.Set, running string
 		return p, s, fmt.Errorf("the package set is for %s, but the host runs %s", set.Platform, platform)
 	}
 	s.Set = set
-	if s.Transaction, err = u.resolve(ctx, set); err != nil && !errors.Is(err, boot.ErrForNow) ||
-		leavesOut(s.Transaction, reason.PackageNotOffered, reason.PackageNotFetched) {
+	s.Transaction, err = u.resolve(ctx, set)
+	unresolved := err != nil && !errors.Is(err, boot.ErrForNow)
+	if unresolved || leavesOut(s.Transaction, reason.PackageNotOffered, reason.PackageNotFetched) {
 		// The host's lists may be older than the set. Some may be refreshed although others fail.
 		stale := u.refresh(ctx)
 		if s.Transaction, err = u.prepareAllowed(ctx, set); err != nil && stale != nil {
@@ -286,7 +287,11 @@ func (u *Updater) byDatabase(change func(context.Context, pkgmgr.Transaction) er
 	return func(ctx context.Context, t pkgmgr.Transaction) error {
 		before := u.stamp(databases)
 		err := change(ctx, t)
-		if err != nil && before != "" && u.stamp(databases) == before && len(pkgmgr.FailedPackages(err)) == 0 {
+		if err == nil || len(pkgmgr.FailedPackages(err)) > 0 {
+			return err
+		}
+		untouched := before != "" && u.stamp(databases) == before
+		if untouched {
 			return pkgmgr.OfHost(err)
 		}
 		return err

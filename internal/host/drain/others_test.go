@@ -50,7 +50,7 @@ func TestClientsThatStick(t *testing.T) {
 	}
 }
 
-// TestWhatOthersDo stays as it is, whenever they do it, and is named (law 8).
+// TestWhatOthersDo stays as it is, whenever they do it, and is named.
 func TestWhatOthersDo(t *testing.T) {
 	for _, tc := range []struct {
 		name            string
