@@ -90,7 +90,8 @@ func (t *turn) reach(r *rollout.Rollout) int {
 		return name != "" && slices.ContainsFunc(r.Bundles, func(own bundle.Digest) bool { return t.Inventory.Catalog[own].Manifest.Name == name })
 	}
 	for _, other := range t.State.Rollouts() {
-		if other != r && !condemned(other) && len(other.Crashed) == other.Pardoned && slices.ContainsFunc(other.Bundles, sameSet) {
+		runsWell := !condemned(other) && len(other.Crashed) == other.Pardoned
+		if other != r && runsWell && slices.ContainsFunc(other.Bundles, sameSet) {
 			hosts += other.Exposure.Exposed
 		}
 	}
@@ -164,7 +165,8 @@ func revertedForCrashes(r *rollout.Rollout) bool {
 // explainsInstead reports whether a culprit crashes hosts without r, and could have caused every crash of r.
 // The rollout of a limited key says nothing about that of an unlimited one.
 func explainsInstead(culprit, r *rollout.Rollout) bool {
-	if culprit == r || !revertedForCrashes(culprit) || culprit.Limited && !r.Limited {
+	lacksAuthority := culprit.Limited && !r.Limited
+	if culprit == r || !revertedForCrashes(culprit) || lacksAuthority {
 		return false
 	}
 	shared, own := splitCrashes(r, culprit)

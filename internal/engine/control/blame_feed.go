@@ -21,7 +21,9 @@ func (t *turn) cleared(r *rollout.Rollout) []bundle.Digest {
 			h := t.Inventory.Host(f.Host)
 			return h != nil && h.Report.Kernel == entry.Manifest.Kernel
 		}
-		return entry.Withdrawn || t.State.Reverted(d).Everywhere() || t.Inventory.BadElsewhere[d] != "" || len(r.CrashedWith(d)) > 0 || slices.ContainsFunc(r.Unhealthy, failedWith)
+		blockedAlready := entry.Withdrawn || t.State.Reverted(d).Everywhere() || t.Inventory.BadElsewhere[d] != ""
+		harmedHosts := len(r.CrashedWith(d)) > 0 || slices.ContainsFunc(r.Unhealthy, failedWith)
+		return blockedAlready || harmedHosts
 	})
 	if len(cleared) == len(r.Bundles) || len(cleared) == 0 {
 		return nil

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/afloat-project/afloat/internal/engine/index"
 	"github.com/afloat-project/afloat/internal/engine/inventory"
 	"github.com/afloat-project/afloat/internal/engine/rollout"
 	"github.com/afloat-project/afloat/internal/engine/state"
@@ -27,7 +28,8 @@ func soaks(c rollout.Canary) bool { return !c.Until.IsZero() && c.Interrupted.Is
 func (t *turn) askClients(r *rollout.Rollout, _ *troubles) {
 	for _, c := range r.Canaries {
 		asked := slices.ContainsFunc(r.Inquiries, func(q rollout.Inquiry) bool { return q.Server == c.Host })
-		if asked || !soaks(c) || len(r.Inquiries) >= peers.MaxGroups/2 || !t.mayServe(r, c) {
+		mayAsk := !asked && len(r.Inquiries) < peers.MaxGroups/2 // the other half is for groups that have a symptom
+		if !mayAsk || !soaks(c) || !t.mayServe(r, c) {
 			continue
 		}
 		for _, q := range t.clientsOf(r, c) {
@@ -70,8 +72,11 @@ func (t *turn) clientsOf(r *rollout.Rollout, c rollout.Canary) (all []rollout.In
 	for _, x := range t.Index.All() {
 		g := x.Status.Peers
 		at := slices.IndexFunc(all, func(q rollout.Inquiry) bool { return q.Peers == g })
-		full := at < 0 && len(all) >= peers.MaxGroups || at >= 0 && len(all[at].Controls) >= maxControls
-		if full || g == c.Peers || x.Gone || x.Status.ID == c.Host || !r.Policy.Select.Matches(x.Status.Labels) || !t.canVouch(r, x) {
+		hasRoom := len(all) < peers.MaxGroups
+		if at >= 0 {
+			hasRoom = len(all[at].Controls) < maxControls
+		}
+		if !hasRoom || !mayBeClient(r, c, x) || !t.canVouch(r, x) {
 			continue
 		}
 		if at < 0 {
@@ -90,10 +95,24 @@ func (t *turn) clientsOf(r *rollout.Rollout, c rollout.Canary) (all []rollout.In
 	return all[:min(len(all), maxClientGroups)]
 }
 
+// mayBeClient reports whether a host is outside a canary's peer group, and selected by its rollout.
+func mayBeClient(r *rollout.Rollout, c rollout.Canary, x *index.Host) bool {
+	inOtherGroup := x.Status.Peers != c.Peers && x.Status.ID != c.Host
+	return inOtherGroup && selects(r, x)
+}
+
+// selects reports whether a host is in the fleet, and matches a rollout's policy.
+func selects(r *rollout.Rollout, x *index.Host) bool {
+	return !x.Gone && r.Policy.Select.Matches(x.Status.Labels)
+}
+
 // followClients has a canary undo its updates if its clients keep failing, and ends the inquiries that have no question left.
 func (t *turn) followClients(r *rollout.Rollout, all *troubles) {
 	for _, q := range r.Inquiries {
-		if q.Server == "" || t.State.Decided(q.Server) != nil && t.State.Decided(q.Server).Trouble.Tested() {
+		if q.Server == "" {
+			continue
+		}
+		if server := t.State.Decided(q.Server); server != nil && server.Trouble.Tested() { // its undo will answer the question
 			continue
 		}
 		c := r.CanaryOn(q.Server)
@@ -106,8 +125,11 @@ func (t *turn) followClients(r *rollout.Rollout, all *troubles) {
 			t.setInquiry(r, q)
 			continue
 		}
-		due := t.clientsUndoDue(r, q, all)
-		if !due.IsZero() && !t.Now.Before(due) && t.undoForOthers(r, t.Inventory.Host(q.Server), q.Peers, clientSymptom(r), state.NewConflicts(t.State, r, nil)) {
+		if !t.reached(t.clientsUndoDue(r, q, all)) {
+			continue
+		}
+		ordered := t.undoForOthers(r, t.Inventory.Host(q.Server), q.Peers, clientSymptom(r), state.NewConflicts(t.State, r, nil))
+		if ordered {
 			return
 		}
 	}
@@ -117,8 +139,9 @@ func (t *turn) followClients(r *rollout.Rollout, all *troubles) {
 // Hosts that have a symptom after their own updates go first, unless the server has failed others before.
 func (t *turn) clientsUndoDue(r *rollout.Rollout, q rollout.Inquiry, all *troubles) time.Time {
 	c := r.CanaryOn(q.Server)
+	failDuringSoak := q.Shared && c != nil && soaks(*c)
 	switch {
-	case c == nil || !q.Shared || !soaks(*c) || len(all.tested) > 0 || r.Phase == rollout.PhaseReverting:
+	case !failDuringSoak || undoUnderWay(r, all):
 		return time.Time{}
 	case t.failedOthers(r, *c):
 		return q.Failed.Add(scaled(r, recoveryTime))
@@ -148,7 +171,8 @@ func (t *turn) undoForOthers(r *rollout.Rollout, seen *inventory.HostStatus, fai
 	}
 	h := t.State.Decided(seen.ID)
 	install := h.InstallOf(r.ID)
-	if install == nil || install.Pick == "" || h.Trouble != nil || !h.In(r.ID).Phase.Exposed() || conflicts.Of(h).Later != "" {
+	runsUpdates := install != nil && install.Pick != "" && h.In(r.ID).Phase.Exposed()
+	if !runsUpdates || h.Trouble != nil || conflicts.Of(h).Later != "" {
 		return false
 	}
 	picked := install.Pick.In(r.AllSets())
@@ -163,6 +187,11 @@ func (t *turn) undoForOthers(r *rollout.Rollout, seen *inventory.HostStatus, fai
 		Detail:   "hosts with " + failing.String() + " failed while this host had the update"},
 		state.UndoTest{Evidence: verdict.Evidence{Shared: true}, ForOthers: true})
 	return true
+}
+
+// undoUnderWay reports whether a rollout is already taking updates back, as a test or in a revert. A further test would add nothing.
+func undoUnderWay(r *rollout.Rollout, all *troubles) bool {
+	return len(all.tested) > 0 || r.Phase == rollout.PhaseReverting
 }
 
 // testUnderWay reports whether any rollout has an undo for others, or else of another kind, that has begun or is about to.

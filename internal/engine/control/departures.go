@@ -41,7 +41,11 @@ func (t *turn) makesRoom(id fleet.HostID, h *state.Host) bool {
 
 // rejoins reports whether a host is back that has given up its place with updates installed, and records that.
 func (t *turn) rejoins(seen *inventory.HostStatus, h *state.Host) bool {
-	if h == nil || h.Departed == nil || seen.Unheard || seen.Report.Going != "" || !seen.Heard.After(h.Since) {
+	if h == nil || h.Departed == nil {
+		return false
+	}
+	isBack := !seen.Unheard && seen.Report.Going == "" && seen.Heard.After(h.Since)
+	if !isBack {
 		return false
 	}
 	t.event(state.UpdateEvent{Kind: state.HostRejoined, Rollout: h.Departed.Rollout, Host: seen.ID})

@@ -40,7 +40,10 @@ func scaled(r *rollout.Rollout, d time.Duration) time.Duration {
 	return time.Duration(float64(d) * min(1, float64(r.Watch())/float64(full)))
 }
 
-// answer is what the controls of an inquiry say.
+// reached reports whether a time has come. The zero time means never.
+func (t *turn) reached(due time.Time) bool { return !due.IsZero() && !t.Now.Before(due) }
+
+// answer is the result of the checks on an inquiry's controls.
 type answer int
 
 const (
@@ -50,11 +53,12 @@ const (
 	controlsFail
 )
 
+// answerTo returns the majority result of the controls that can be compared with. A tie counts as a pass.
 func (t *turn) answerTo(r *rollout.Rollout, q *rollout.Inquiry) answer {
 	count := map[wire.Health]int{}
 	for _, id := range q.Controls {
 		seen := t.Inventory.Host(id)
-		if seen != nil && !inventory.Quiet(r, seen, t.Now) && !t.Index.Hosts[seen.Place-1].Acting && !t.failsOtherwise(id, q) {
+		if t.isServing(r, seen) && !t.failsOtherwise(id, q) {
 			count[seen.Report.Health]++
 		}
 	}
@@ -72,6 +76,11 @@ func (t *turn) answerTo(r *rollout.Rollout, q *rollout.Inquiry) answer {
 	return controlsPass
 }
 
+// isServing reports whether a host is online and not in the middle of an order, so that its health is current. seen may be nil.
+func (t *turn) isServing(r *rollout.Rollout, seen *inventory.HostStatus) bool {
+	return seen != nil && !inventory.Quiet(r, seen, t.Now) && !t.Index.Hosts[seen.Place-1].Acting
+}
+
 // failsOtherwise reports whether a control has lost another service than the one in question. Its checks then fail for that.
 func (t *turn) failsOtherwise(id fleet.HostID, q *rollout.Inquiry) bool {
 	h := t.State.Decided(id)
@@ -84,7 +93,8 @@ func (t *turn) failsOtherwise(id fleet.HostID, q *rollout.Inquiry) bool {
 // uncompared reports whether an undo has to wait because no peer can tell an outage from a fault. That is of no
 // use if the symptom cannot end by itself, or if it is that of a service which no other selected host runs.
 func (t *turn) uncompared(r *rollout.Rollout, q *rollout.Inquiry, x reporter) bool {
-	mayBeShared := x.Symptom.Code.OfCheck() || !x.Final && !q.Lone
+	mayHitPeers := !x.Final && !q.Lone
+	mayBeShared := x.Symptom.Code.OfCheck() || mayHitPeers
 	return mayBeShared && t.answerTo(r, q) == noControls
 }
 
@@ -121,18 +131,22 @@ func (t *turn) setInquiry(r *rollout.Rollout, q rollout.Inquiry) {
 // followControls records when the controls begin to fail, and when that ends.
 func (t *turn) followControls(r *rollout.Rollout, _ *troubles) {
 	for _, q := range r.Inquiries {
-		if a := t.answerTo(r, &q); a != unanswered && q.Shared != (a == controlsFail) {
-			if q.Shared = a == controlsFail; !q.Shared {
-				q.Recovered = t.Now
-			} else {
-				q.Failed = t.Now
-			}
-			t.setInquiry(r, q)
+		a := t.answerTo(r, &q)
+		failing := a == controlsFail
+		if a == unanswered || failing == q.Shared {
+			continue
 		}
+		q.Shared = failing
+		if failing {
+			q.Failed = t.Now
+		} else {
+			q.Recovered = t.Now
+		}
+		t.setInquiry(r, q)
 	}
 }
 
-// openInquiry begins one for a group that has none. It reads the hosts until it has enough controls.
+// openInquiry opens an inquiry for a group that has a symptom and no inquiry yet. It reads the hosts until it has enough controls.
 func (t *turn) openInquiry(r *rollout.Rollout, all *troubles) {
 	at := slices.IndexFunc(all.standing, func(x reporter) bool { return r.InquiryOf(x.Peers) == nil })
 	if at < 0 || len(r.Inquiries) >= peers.MaxGroups {
@@ -150,11 +164,13 @@ func (t *turn) openInquiry(r *rollout.Rollout, all *troubles) {
 			continue
 		}
 		q.Lone = false
+		if !t.isControl(r, peer, suspects) {
+			continue
+		}
 		// One that cannot check the failed service would pass in any case.
 		runs := x.Peers.Runs(unit) || slices.ContainsFunc(peer.Status.Report.Services.List(), func(s restart.Service) bool { return s.Unit == unit })
 		checks := runs && peer.Status.Report.PolicyChecks == wire.ChecksOn
 		switch {
-		case !t.isControl(r, peer, suspects):
 		case checks || !checkable:
 			q.Controls = append(q.Controls, peer.Status.ID)
 		case len(others) < maxControls:
@@ -171,16 +187,20 @@ func (t *turn) openInquiry(r *rollout.Rollout, all *troubles) {
 
 // isPeer reports whether a rollout selects a host of a reporter's group. One whose service has died of the same cause no longer reports that service.
 func (t *turn) isPeer(r *rollout.Rollout, peer *index.Host, x reporter) bool {
-	alike := peer.Status.Peers == x.Peers || x.Peers.Runs(x.Symptom.Unit) && peer.Status.Peers == x.Peers.Without(x.Symptom.Unit)
-	return alike && !peer.Gone && r.Policy.Select.Matches(peer.Status.Labels)
+	if peer.Status.Peers == x.Peers {
+		return selects(r, peer)
+	}
+	lostSameService := x.Peers.Runs(x.Symptom.Unit) && peer.Status.Peers == x.Peers.Without(x.Symptom.Unit)
+	return lostSameService && selects(r, peer)
 }
 
 // canVouch reports whether a host can run a rollout's checks, and is not known to have failed before.
 func (t *turn) canVouch(r *rollout.Rollout, x *index.Host) bool {
 	seen, h := x.Status, x.Decided
-	canCheck := seen.Report.Health != "" && (len(r.Policy.Checks) == 0 || seen.Report.PolicyChecks == wire.ChecksOn)
+	runsPolicyChecks := len(r.Policy.Checks) == 0 || seen.Report.PolicyChecks == wire.ChecksOn
+	canCheck := seen.Report.Health != "" && runsPolicyChecks && !seen.Observes()
 	failedBefore := h != nil && (h.Aside != nil || h.FailedChecks.Of(r.Policy) != nil)
-	return canCheck && !failedBefore && !seen.Observes() && !x.Away(inventory.Quiet(r, seen, t.Now))
+	return canCheck && !failedBefore && !x.Away(inventory.Quiet(r, seen, t.Now))
 }
 
 // isControl reports whether a host can vouch, and has none of some updates.
@@ -203,13 +223,14 @@ func (t *turn) closeInquiries(r *rollout.Rollout, all *troubles) {
 	outage := len(all.tested) > 0 || t.othersFail(r)
 	for _, q := range r.Inquiries {
 		remembered := outage && t.Now.Before(q.Unhelped.Add(r.Watch()))
-		if q.Server == "" && !remembered && !hasGroup(all.standing, q.Peers) && !hasGroup(all.tested, q.Peers) {
+		hasSymptom := hasGroup(all.standing, q.Peers) || hasGroup(all.tested, q.Peers)
+		if q.Server == "" && !remembered && !hasSymptom {
 			t.event(state.UpdateEvent{Kind: state.InquiryClosed, Rollout: r.ID, Inquiry: &q})
 		}
 	}
 }
 
-// dueInquiries tells of the times at which an inquiry goes on by itself.
+// dueInquiries calls at with each time at which an inquiry can advance without a new report.
 func dueInquiries(m *index.Moment, at func(time.Time)) {
 	if !inquires(m.State) {
 		return

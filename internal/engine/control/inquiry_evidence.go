@@ -16,10 +16,13 @@ import (
 // only a check can tell whether it helped, they need time to report.
 func judgedAt(r *rollout.Rollout, x reporter) time.Time {
 	e := x.Test.Evidence
-	if x.Test.ForOthers && e.Cures > 0 { // its clients need two looks each, after they have reconnected
+	awaitsOwnChecks := x.Final && x.seen.Report.Health == wire.HealthUnchecked
+	switch {
+	case e.Cures <= 0:
+		return x.Test.Ended
+	case x.Test.ForOthers: // its clients need two looks each, after they have reconnected
 		return x.Test.Ended.Add(scaled(r, 3*recoveryTime))
-	}
-	if !e.Passed && e.Cures > 0 && (e.Shared || x.Final && x.seen.Report.Health == wire.HealthUnchecked) {
+	case !e.Passed && (e.Shared || awaitsOwnChecks):
 		return x.Test.Ended.Add(scaled(r, recoveryTime))
 	}
 	return x.Test.Ended
@@ -74,7 +77,8 @@ func (t *turn) evidenceOf(r *rollout.Rollout, x reporter, all *troubles) verdict
 		e.Cures = 0
 	}
 	othersFail := slices.ContainsFunc(all.standing, func(o reporter) bool { return e.Symptom.Code.OfCheck() || o.Symptom.Same(x.Symptom) })
-	e.Shared = e.Shared || controlsFail || e.Persisted && (othersFail || len(t.failedFirst(r, x)) > 0)
+	persistsOnOthersToo := e.Persisted && (othersFail || len(t.failedFirst(r, x)) > 0)
+	e.Shared = e.Shared || controlsFail || persistsOnOthersToo
 	e.Isolated = e.Isolated && (!e.Shared || x.Test.ForOthers) // an outage may have ended by itself during the undo
 	return e
 }

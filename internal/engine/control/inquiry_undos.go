@@ -28,8 +28,9 @@ func (t *turn) tryUndos(r *rollout.Rollout, all *troubles) {
 		}
 		due, explained := t.undoDue(r, q, x, second)
 		passed := t.passedByItself(r, q, x)
-		ready := !due.IsZero() && !t.Now.Before(due) && (explained || !testing[x.Peers])
-		if !passed && (!ready || x.Symptom.Code.OfCheck() && t.testUnderWay(true)) {
+		hasItsTurn := explained || !testing[x.Peers]
+		ready := t.reached(due) && hasItsTurn && !t.awaitsUndoForOthers(x)
+		if !passed && !ready {
 			continue
 		}
 		if partial, able := t.howToUndo(r, x); able {
@@ -39,6 +40,11 @@ func (t *turn) tryUndos(r *rollout.Rollout, all *troubles) {
 	}
 }
 
+// awaitsUndoForOthers reports whether a failing check may end through another host's undo, which its own would be mistaken for.
+func (t *turn) awaitsUndoForOthers(x reporter) bool {
+	return x.Symptom.Code.OfCheck() && t.testUnderWay(true)
+}
+
 // widenUndos has a host with a dead service undo its suspects together with another undo that it is about to
 // begin, or before that of another rollout. Otherwise that undo would fail its health checks, and leave the host drained.
 func (t *turn) widenUndos(r *rollout.Rollout, all *troubles) {
@@ -46,7 +52,7 @@ func (t *turn) widenUndos(r *rollout.Rollout, all *troubles) {
 	for _, x := range slices.Concat(all.queued, elsewhere) {
 		h := t.State.Decided(x.seen.ID)
 		stays := func(release packages.Release) bool { return !r.Undoing[x.seen.ID] && !h.Withdraws(r, release) }
-		if x.Final || x.Symptom.Code.OfCheck() || !slices.ContainsFunc(x.Releases(r), stays) || t.full() {
+		if !hasDeadService(x.Trouble) || !slices.ContainsFunc(x.Releases(r), stays) || t.full() {
 			continue
 		}
 		if _, able := t.howToUndo(r, x); able {
@@ -55,11 +61,19 @@ func (t *turn) widenUndos(r *rollout.Rollout, all *troubles) {
 	}
 }
 
+// hasDeadService reports whether an agent that still watches its updates has seen a service fail. Unlike a failing
+// check, that needs no controls before an undo can test it.
+func hasDeadService(x *state.Trouble) bool { return !x.Final && !x.Symptom.Code.OfCheck() }
+
 // revertsElsewhere reports whether another rollout than r is about to take a host back.
 func (t *turn) revertsElsewhere(r *rollout.Rollout, id fleet.HostID) bool {
 	h := t.State.Decided(id)
 	for p := range h.Places() {
-		if by := t.State.Rollout(p.Rollout); by != nil && by != r && t.toRevert(by, t.Inventory.Host(id), h) != nil && !t.givesWay(by, h) {
+		by := t.State.Rollout(p.Rollout)
+		if by == nil || by == r {
+			continue
+		}
+		if t.toRevert(by, t.Inventory.Host(id), h) != nil && !t.givesWay(by, h) {
 			return true
 		}
 	}
@@ -94,7 +108,8 @@ func secondReport(all *troubles) time.Time {
 func (t *turn) passedByItself(r *rollout.Rollout, q *rollout.Inquiry, x reporter) bool {
 	recurs := r.Recovered[x.seen.ID] && q.Recovered.IsZero()
 	healthy := x.seen.Report.Health == wire.HealthPassing && !t.Now.Before(x.Since.Add(scaled(r, askTime)))
-	return x.Final && x.Symptom.Code.OfCheck() && healthy && !recurs
+	checksFailedOrder := x.Final && x.Symptom.Code.OfCheck()
+	return checksFailedOrder && healthy && !recurs
 }
 
 // undoDue returns when a host's undo is due as things are, or the zero time. explained is set if other hosts' undos have ended the same symptom.
@@ -104,7 +119,8 @@ func (t *turn) undoDue(r *rollout.Rollout, q *rollout.Inquiry, x reporter, secon
 	due = state.Later(r.Cured.Add(recovery), q.Recovered.Add(recovery))
 	for _, release := range suspects {
 		bad, ruled := t.State.Ruled(r, release)
-		if ruled && !q.Shared && !bad.DueIn(r) && bad.Ruling.Binds(x.Peers) && bad.Ruling.Evidence.Cures > 0 && bad.Ruling.Evidence.Symptom.Same(x.Symptom) {
+		blockedHere := ruled && !bad.DueIn(r) && bad.Ruling.Binds(x.Peers)
+		if blockedHere && !q.Shared && curedSame(bad.Ruling.Evidence, x.Symptom) {
 			return state.Later(bad.At, q.Recovered).Add(recovery), true
 		}
 	}
@@ -121,12 +137,20 @@ func (t *turn) undoDue(r *rollout.Rollout, q *rollout.Inquiry, x reporter, secon
 	return state.Later(due, since), false
 }
 
+// curedSame reports whether some evidence shows that an undo has ended a symptom.
+func curedSame(e verdict.Evidence, symptom verdict.Symptom) bool {
+	return e.Cures > 0 && e.Symptom.Same(symptom)
+}
+
 // outlastsUndo reports whether a symptom has lasted since before an undo that did not end it, on its host or on a peer.
 func (t *turn) outlastsUndo(r *rollout.Rollout, q *rollout.Inquiry, x reporter) bool {
 	lasts := func(o reporter) bool {
 		return o.Peers == x.Peers && o.Symptom.Same(x.Symptom) && !q.Unhelped.Before(o.Since)
 	}
-	return lasts(x) || !q.Unhelped.IsZero() && slices.ContainsFunc(t.troublesOf(r).standing, lasts)
+	if q.Unhelped.IsZero() {
+		return false
+	}
+	return lasts(x) || slices.ContainsFunc(t.troublesOf(r).standing, lasts)
 }
 
 // warranted returns since when a trouble calls for an undo, or the zero time. After its own soak, one host only reports,
@@ -188,7 +212,11 @@ func (t *turn) tryForOthers(r *rollout.Rollout, all *troubles) {
 		q := r.InquiryOf(x.Peers)
 		return q != nil && q.Unhelped.IsZero()
 	}
-	if at < 0 || len(all.tested) > 0 || t.testUnderWay(false) || slices.ContainsFunc(all.standing, untested) || r.Phase == rollout.PhaseReverting {
+	if at < 0 || undoUnderWay(r, all) {
+		return
+	}
+	ownUndosGoFirst := t.testUnderWay(false) || slices.ContainsFunc(all.standing, untested)
+	if ownUndosGoFirst {
 		return
 	}
 	q, conflicts := r.Inquiries[at], state.NewConflicts(t.State, r, nil)
@@ -197,8 +225,13 @@ func (t *turn) tryForOthers(r *rollout.Rollout, all *troubles) {
 			break
 		}
 		install, place := x.Decided.InstallOf(r.ID), x.Decided.In(r.ID)
-		cameBefore := !place.Since.After(q.Since) && q.Since.Before(place.Since.Add(r.Watch()))
-		if install != nil && cameBefore && r.InquiryOf(install.Peers) == nil && t.undoForOthers(r, x.Status, q.Peers, q.Symptom, conflicts) {
+		changedShortlyBefore := !place.Since.After(q.Since) && q.Since.Before(place.Since.Add(r.Watch()))
+		inUntestedGroup := install != nil && r.InquiryOf(install.Peers) == nil
+		if !changedShortlyBefore || !inUntestedGroup {
+			continue
+		}
+		ordered := t.undoForOthers(r, x.Status, q.Peers, q.Symptom, conflicts)
+		if ordered {
 			return
 		}
 	}
@@ -215,6 +248,11 @@ func (t *turn) dropNeedlessTests(r *rollout.Rollout, all *troubles) {
 	}
 }
 
+// awaitsSweep reports whether a group still fails after an undo that did not help, and the other groups have yet to try theirs.
 func awaitsSweep(q rollout.Inquiry, all *troubles) bool {
-	return !q.Unhelped.IsZero() && !q.Swept && (q.Shared || q.Recovered.Before(q.Unhelped) && hasGroup(all.standing, q.Peers))
+	if q.Unhelped.IsZero() || q.Swept {
+		return false
+	}
+	changedHostsStillFail := q.Recovered.Before(q.Unhelped) && hasGroup(all.standing, q.Peers)
+	return q.Shared || changedHostsStillFail
 }

@@ -24,17 +24,24 @@ func (t *turn) reclaim(r *rollout.Rollout, id fleet.HostID, h *state.Host) bool 
 		return false
 	}
 	act := t.toRevert(r, seen, h)
-	if act != nil && !h.Phase.Acting() && !t.givesWay(r, h) && !t.revertsOtherFirst(r, seen, h) {
+	if act == nil {
+		return t.returnsTo(r, h)
+	}
+	mustWait := h.Phase.Acting() || t.givesWay(r, h) || t.revertsOtherFirst(r, seen, h)
+	if !mustWait {
 		t.hosts++
 		t.rec.Reclaims = append(t.rec.Reclaims, state.Reclaim{Host: id, Rollout: r.ID, Act: *act})
 	}
-	return act != nil || t.returnsTo(r, h)
+	return true
 }
 
 // givesWay reports whether a revert leaves a host to other rollouts: while it is stopped and the host has
 // no symptom from it, and while another one is to test the host's symptom.
 func (t *turn) givesWay(r *rollout.Rollout, h *state.Host) bool {
-	return h.Trouble.Precedes(r.ID) || !h.Trouble.Accuses(r.ID) && eligible.RevertStopped(t.State, t.Inventory, r)
+	if h.Trouble.Precedes(r.ID) {
+		return true
+	}
+	return !h.Trouble.Accuses(r.ID) && eligible.RevertStopped(t.State, t.Inventory, r)
 }
 
 // returnsTo reports whether the revert of a later change may bring a host back to that of a reverting rollout.
@@ -44,22 +51,31 @@ func (t *turn) returnsTo(r *rollout.Rollout, h *state.Host) bool {
 		return false
 	}
 	for p := range h.Places() {
-		by, pending := t.State.Rollout(p.Rollout), p.Phase.Exposed() || p.Phase.Acting()
-		if pending && by != nil && by.Phase == rollout.PhaseReverting && t.State.Newer(by, r) && p.Act.Part().Same(own.Act.Part()) {
+		by, hasChange := t.State.Rollout(p.Rollout), p.Phase.Exposed() || p.Phase.Acting()
+		awaitsRevert := hasChange && by != nil && by.Phase == rollout.PhaseReverting
+		if awaitsRevert && t.State.Newer(by, r) && p.Act.Part().Same(own.Act.Part()) {
 			return true
 		}
 	}
 	return false
 }
 
+// revertsOtherFirst reports whether a host has a revert that goes before that of r: the one that has its lease, or that of a later change.
 func (t *turn) revertsOtherFirst(r *rollout.Rollout, seen *inventory.HostStatus, h *state.Host) bool {
 	started := h.In(r.ID).Started
 	for p := range h.Places() {
-		switch by := t.State.Rollout(p.Rollout); {
-		case by == nil || !hasRevert(by, seen.ID) || h.SkipsRevert(by) || by != r && t.givesWay(by, h):
-		case p.Leased && index.GoesBack(rollout.PhaseReverting, p.Phase, h, seen.Report):
+		by := t.State.Rollout(p.Rollout)
+		revertsHost := by != nil && hasRevert(by, seen.ID) && !h.SkipsRevert(by)
+		if !revertsHost {
+			continue
+		}
+		if by != r && t.givesWay(by, h) {
+			continue
+		}
+		if p.Leased && index.GoesBack(rollout.PhaseReverting, p.Phase, h, seen.Report) {
 			return true
-		case !p.Leased && p.Started.After(started) && t.toRevert(by, seen, h) != nil:
+		}
+		if !p.Leased && p.Started.After(started) && t.toRevert(by, seen, h) != nil {
 			return true
 		}
 	}
@@ -114,11 +130,13 @@ const recallAfter = 15 * time.Minute
 // so it is recalled only for another rollout.
 func (t *turn) recall() {
 	for r := range t.faults.Each(t.State.Active()) {
-		if !awaitsRecall(r) || t.Now.Before(r.StoppedAt.Add(recallAfter)) && len(r.Undoing) == 0 {
+		isDue := !t.Now.Before(r.StoppedAt.Add(recallAfter)) || len(r.Undoing) > 0
+		if !awaitsRecall(r) || !isDue {
 			continue
 		}
 		for i, x := range t.Index.All() {
-			if x.Rollout() != r.ID || !notBegun(x) || inventory.Quiet(r, x.Status, t.Now) || t.full() {
+			recallable := x.Rollout() == r.ID && notBegun(x) && !inventory.Quiet(r, x.Status, t.Now)
+			if !recallable || t.full() {
 				continue
 			}
 			if h := x.Decided; r.Hold.Rule != gate.RuleStuck || t.wanted(i) {

@@ -37,11 +37,10 @@ func (t *turn) ingestOwnBlocks(seen *inventory.HostStatus, h *state.Host) bool {
 	return false
 }
 
+// countOwnBlock records a host's own block as a failure in the first rollout to which it is news, and reports whether there is one.
 func (t *turn) countOwnBlock(seen *inventory.HostStatus, h *state.Host, on packages.Platform, b eligible.OwnBlock) bool {
 	for _, r := range t.State.Active() {
-		no := h.Rejection(b.Release)
-		counted := no != nil && (!no.Local || r.Limited || no.Evidence.Symptom.Code == verdict.PolicyCheck)
-		if counted || len(r.Sets) == 0 || r.PastItsWaves() || !r.Policy.Select.Matches(seen.Labels) || !slices.Contains(r.Releases(), b.Release) {
+		if addsNothing(r, h.Rejection(b.Release)) || !wouldOffer(r, seen, b.Release) {
 			continue
 		}
 		e := cmp.Or(b.Evidence, verdict.Evidence{Failures: 1, Cures: 1, Isolated: true})
@@ -51,4 +50,19 @@ func (t *turn) countOwnBlock(seen *inventory.HostStatus, h *state.Host, on packa
 		return true
 	}
 	return false
+}
+
+// addsNothing reports whether a host's recorded failure with an update binds as many hosts as one in r would. no may be nil.
+func addsNothing(r *rollout.Rollout, no *state.Rejection) bool {
+	if no == nil {
+		return false
+	}
+	wouldBeLocalToo := r.Limited || no.Evidence.Symptom.Code == verdict.PolicyCheck
+	return !no.Local || wouldBeLocalToo
+}
+
+// wouldOffer reports whether a rollout is still in its waves, selects a host, and has an update.
+func wouldOffer(r *rollout.Rollout, seen *inventory.HostStatus, release packages.Release) bool {
+	installsUpdates := len(r.Sets) > 0 && !r.PastItsWaves()
+	return installsUpdates && r.Policy.Select.Matches(seen.Labels) && slices.Contains(r.Releases(), release)
 }

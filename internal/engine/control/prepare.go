@@ -23,9 +23,11 @@ func Prepare(s *state.State, v *index.View, now time.Time, work index.Work, show
 		if v.Faults.Of(id) != nil {
 			continue
 		}
-		decides := !r.Phase.Ending() && !m.Index.Idle(r) || r.Phase == rollout.PhaseComplete && r.AwaitsResult()
+		mayAdmit := !r.Phase.Ending() && !m.Index.Idle(r)
+		needsResult := r.Phase == rollout.PhaseComplete && r.AwaitsResult()
 		isShown := shown != nil && !r.Phase.Ending() && shown(r)
-		if (decides || isShown) && !m.Plan(r, false, &work) {
+		needsPlanner := mayAdmit || needsResult || isShown
+		if needsPlanner && !m.Plan(r, false, &work) {
 			return false
 		}
 		revertsInTurns := r.TakesBack() && r.Policy.Disrupts()

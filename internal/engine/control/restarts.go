@@ -10,7 +10,7 @@ import (
 // restartsOf returns what an order did to the services, if a move to a phase ends that order. The outcome
 // is empty for an update that restarted nothing, and nil if there is nothing to record. h may be nil.
 func restartsOf(h *state.Host, report *wire.Report, m *state.Move) *restart.Outcome {
-	if h == nil || h.Act == nil || h.Rollout != m.Rollout || !h.Phase.Acting() || m.To.Acting() {
+	if h == nil || h.Act == nil || !endsOrder(h, m) {
 		return nil
 	}
 	if r := report.Restarts; r != nil && r.Nonce == h.Act.Nonce && len(r.Outcome.Restart)+len(r.Outcome.Left) > 0 {
@@ -23,4 +23,9 @@ func restartsOf(h *state.Host, report *wire.Report, m *state.Move) *restart.Outc
 		return &restart.Outcome{}
 	}
 	return nil
+}
+
+// endsOrder reports whether a move ends the order that a host is carrying out.
+func endsOrder(h *state.Host, m *state.Move) bool {
+	return h.Rollout == m.Rollout && h.Phase.Acting() && !m.To.Acting()
 }

@@ -46,8 +46,9 @@ func (t *turn) revert(r *rollout.Rollout, p *index.Planner, i int32) (canary boo
 // brokenByRevert reports whether a host that was healthy has failed its revert in a way that others may too.
 // An undo of packages that leaves its host down is a HostDown event instead, because that ends with the repair.
 func brokenByRevert(h *state.Host, report *wire.Report) bool {
+	failedOrder := report.Phase == wire.PhaseFailed && report.Generation >= h.Generation
 	switch {
-	case h.Act == nil || !h.Act.Guarded || h.Act.CalledOff || report.Phase != wire.PhaseFailed || report.Generation < h.Generation:
+	case !failedOrder || !healthyBeforeRevert(h) || h.Act.CalledOff:
 		return false
 	case h.Act.Action == wire.ActionPackages:
 		return report.UpdateResult != nil && report.UpdateResult.Redone
@@ -57,5 +58,8 @@ func brokenByRevert(h *state.Host, report *wire.Report) bool {
 
 // lostInRevert reports whether a host that was healthy has gone offline after it began its revert.
 func lostInRevert(h *state.Host, seen *inventory.HostStatus) bool {
-	return h.Phase == rollout.Reverting && h.Act != nil && h.Act.Guarded && seen.Report.Generation >= h.Generation && seen.SaysOut()
+	began := h.Phase == rollout.Reverting && seen.Report.Generation >= h.Generation && seen.SaysOut()
+	return began && healthyBeforeRevert(h)
 }
+
+func healthyBeforeRevert(h *state.Host) bool { return h.Act != nil && h.Act.Guarded }

@@ -31,7 +31,7 @@ type suspect struct {
 //   - Other changes are suspects unless kernel code explains the evidence: any for an oops, and code
 //     under watch for a panic.
 func Blame(s *state.State, h *state.Host, report *wire.Report, c gate.Crash) (ids []string) {
-	if c.Kind == wire.CrashLost && !h.Adopted() && h.Act != nil && !h.Act.WayBack {
+	if c.Kind == wire.CrashLost && hasForwardOrder(h) {
 		return []string{h.Rollout}
 	}
 	all := withoutLatecomers(suspects(s, h, report, c), h, c)
@@ -63,12 +63,16 @@ func Blame(s *state.State, h *state.Host, report *wire.Report, c gate.Crash) (id
 	return ids
 }
 
+// hasForwardOrder reports whether a host's last order is an action of a rollout, and no revert.
+func hasForwardOrder(h *state.Host) bool { return !h.Adopted() && h.Act != nil && !h.Act.WayBack }
+
 // withoutLatecomers drops the changes that a host has got while it was already crashing with held kernel code.
 func withoutLatecomers(all []suspect, h *state.Host, c gate.Crash) []suspect {
 	return slices.DeleteFunc(slices.Clone(all), func(later suspect) bool {
 		crashedBefore := func(o gate.Crash) bool { return o.Host == c.Host && o.Signed() && o.At.Before(h.HadSince(later.ID, c)) }
 		return slices.ContainsFunc(all, func(x suspect) bool {
-			return x.Rollout != later.Rollout && x.inKernel && x.Held() && slices.ContainsFunc(x.Crashed[x.Pardoned:], crashedBefore)
+			heldKernelCode := x.inKernel && x.Held()
+			return x.Rollout != later.Rollout && heldKernelCode && slices.ContainsFunc(x.Crashed[x.Pardoned:], crashedBefore)
 		})
 	})
 }

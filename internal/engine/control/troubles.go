@@ -21,41 +21,61 @@ import (
 // ingestTrouble follows the lasting symptom of a host, and reports whether there is news.
 func (t *turn) ingestTrouble(seen *inventory.HostStatus, h *state.Host) bool {
 	report := &seen.Report
-	if h == nil || h.Trouble == nil && len(report.Troubles) == 0 || seen.Restored {
+	if h == nil || seen.Restored {
 		return false
 	}
 	old := h.Trouble
+	if old == nil && len(report.Troubles) == 0 {
+		return false
+	}
 	if old != nil && !t.stands(old, seen, h) {
 		t.event(state.UpdateEvent{Kind: state.TroubleEnded, Rollout: old.Rollout, Host: seen.ID})
 		return true
 	}
-	var now *state.Trouble
+	now := t.newTrouble(seen, h)
+	if now == nil {
+		return false
+	}
+	t.event(state.UpdateEvent{Kind: state.TroubleNoted, Rollout: now.Rollout, Host: seen.ID, Trouble: now})
+	t.testByRevert(seen, h, now)
+	return true
+}
+
+// newTrouble returns the trouble that takes the place of a host's recorded one, or nil if the record stays.
+func (t *turn) newTrouble(seen *inventory.HostStatus, h *state.Host) *state.Trouble {
+	old := h.Trouble
 	switch {
-	case old.Tested():
-	case old != nil && old.Final:
-		if old.Symptom.Code == "" && report.Health == wire.HealthFailing { // its checks will show when that ends
-			now = new(*old)
-			now.Symptom.Code = verdict.HostCheck
-		}
 	case old == nil:
-		now = t.gravest(seen, h)
+		return t.gravest(seen, h)
+	case old.Tested():
+		return nil
+	case old.Final:
+		return withFailingCheck(old, &seen.Report)
 	case old.Suspects == "":
 		if x := t.gravest(seen, h); x != nil && x.Suspects != "" {
-			now = x
+			return x
 		}
 	}
-	if now != nil {
-		t.event(state.UpdateEvent{Kind: state.TroubleNoted, Rollout: now.Rollout, Host: seen.ID, Trouble: now})
-		t.testByRevert(seen, h, now)
+	return nil
+}
+
+// withFailingCheck gives a released agent's failure a symptom once its checks fail, because they will show when
+// it ends. It returns nil if there is nothing to add.
+func withFailingCheck(old *state.Trouble, report *wire.Report) *state.Trouble {
+	if old.Symptom.Code != "" || report.Health != wire.HealthFailing {
+		return nil
 	}
-	return now != nil
+	x := *old
+	x.Symptom.Code = verdict.HostCheck
+	return &x
 }
 
 // testByRevert lets the revert of a whole rollout test a new symptom, because it may prove what is only suspected so far.
 // A failing check would need controls, which such a rollout has no longer.
 func (t *turn) testByRevert(seen *inventory.HostStatus, h *state.Host, x *state.Trouble) {
 	r := t.State.Rollout(x.Rollout)
-	if r.Phase == rollout.PhaseReverting && x.Suspects != "" && !x.Final && !x.Symptom.Code.OfCheck() && h.In(r.ID).Phase.Exposed() {
+	awaitsRevert := r.Phase == rollout.PhaseReverting && h.In(r.ID).Phase.Exposed()
+	if awaitsRevert && x.Suspects != "" && hasDeadService(x) {
 		t.tryUndo(r, seen, *x, state.UndoTest{})
 	}
 }
@@ -64,20 +84,31 @@ func (t *turn) testByRevert(seen *inventory.HostStatus, h *state.Host, x *state.
 func (t *turn) stands(x *state.Trouble, seen *inventory.HostStatus, h *state.Host) bool {
 	r, report := t.State.Rollout(x.Rollout), &seen.Report
 	_, queued := r.Undoing[seen.ID]
+	testBegan := x.Tested() && (!x.Test.Ended.IsZero() || h.In(r.ID).Phase == rollout.Reverting)
+	testCanceled := x.Tested() && !queued && r.Phase != rollout.PhaseReverting
+	reportCannotEndIt := x.Final || x.Test.ForOthers || isMinimal(report)
 	switch {
-	case x.Tested() && (!x.Test.Ended.IsZero() || h.In(r.ID).Phase == rollout.Reverting):
+	case testBegan: // it lasts until judgeUndo has recorded the result
 		return true
-	case x.Tested() && !queued && r.Phase != rollout.PhaseReverting, x.Suspects != "" && !hasSuspects(r, h, x):
+	case testCanceled:
 		return false
-	case x.Final || x.Test.ForOthers:
-		return true
-	case len(report.Kinds) == 0: // the first report after a start has only the fields of protocol 1
+	case x.Suspects != "" && !hasSuspects(r, h, x):
+		return false
+	case reportCannotEndIt:
 		return true
 	}
-	return slices.ContainsFunc(report.Troubles, func(y wire.Trouble) bool {
-		outside := y.Symptom.Code.Outside()
-		return y.Symptom.Same(x.Symptom) && outside == (x.Suspects == "") && (!outside || y.Holds)
-	})
+	return slices.ContainsFunc(report.Troubles, func(y wire.Trouble) bool { return confirms(y, x) })
+}
+
+// confirms reports whether a reported symptom is that of a recorded trouble, and still has the same kind of cause.
+func confirms(y wire.Trouble, x *state.Trouble) bool {
+	if !y.Symptom.Same(x.Symptom) {
+		return false
+	}
+	if y.Symptom.Code.Outside() {
+		return x.Suspects == "" && y.Holds
+	}
+	return x.Suspects != ""
 }
 
 // othersFail reports whether hosts of a rollout still have the symptom for which another one is to undo its updates.
@@ -214,7 +245,10 @@ func troublesByRollout(t *index.Moment) map[string]*troubles {
 	for _, id := range t.State.Troubled() {
 		h := t.State.Decided(id)
 		x, r := reporter{h.Trouble, t.Inventory.Host(id)}, t.State.Rollout(h.Trouble.Rollout)
-		if x.seen == nil || inventory.Quiet(r, x.seen, t.Now) && x.Test.Ended.IsZero() {
+		if x.seen == nil {
+			continue
+		}
+		if hasResult := !x.Test.Ended.IsZero(); !hasResult && inventory.Quiet(r, x.seen, t.Now) {
 			continue
 		}
 		if all[r.ID] == nil {
@@ -303,7 +337,8 @@ func (t *turn) clearRecovered() {
 				return f.Host == down.Host && f.Evidence.Persisted && f.Evidence.Symptom.Code == verdict.PolicyCheck
 			})
 			seen := t.Inventory.Host(down.Host)
-			return !byChecks || seen == nil || len(seen.Report.Kinds) == 0 || eligible.StillDown(seen, t.State.Decided(down.Host))
+			healthUnknown := seen == nil || isMinimal(&seen.Report)
+			return !byChecks || healthUnknown || eligible.StillDown(seen, t.State.Decided(down.Host))
 		}
 		if r.Hold.Rule == gate.RuleDown && r.Phase.Open() && !slices.ContainsFunc(r.UnacceptedDown(), lasts) {
 			t.change(r, rollout.Change{Phase: r.Phase, OverriddenRules: []gate.Rule{gate.RuleDown}})

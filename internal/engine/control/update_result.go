@@ -48,50 +48,75 @@ func (t *turn) resultOf(r *rollout.Rollout, h *state.Host, report *wire.Report) 
 	return leftOut(reason.PackageSuspected)
 }
 
-// ingestUpdate takes in the end of a package order. m is the move that the host's phase alone
-// would cause, and has the present phase if there is none. It reports whether it has recorded something.
+// ingestUpdate records the end of a package order, and reports whether it has recorded something. If not, the
+// caller treats the host as for any other action. m is the move that the reported phase alone would cause; its
+// target is from if the phase has not changed.
 func (t *turn) ingestUpdate(r *rollout.Rollout, seen *inventory.HostStatus, h *state.Host, from rollout.HostPhase, m state.Move) bool {
-	report := &seen.Report
-	switch {
-	case h.Act == nil || h.Act.Action != wire.ActionPackages || report.Generation < h.Generation:
+	hasPackageOrder := h.Act != nil && h.Act.Action == wire.ActionPackages
+	if !hasPackageOrder || seen.Report.Generation < h.Generation {
 		return false
+	}
+	canceledInTime := from == rollout.Reverting && m.To != rollout.Soaking
+	switch {
 	case h.Act.WayBack:
 		return from == rollout.Reverting && m.To != from && t.undoEnded(r, seen, h, m)
-	case h.Act.Pick == "" || from == rollout.Reverting && m.To != rollout.Soaking:
+	case h.Act.Pick == "" || canceledInTime:
 		return false
 	case from.Exposed():
 		return t.soakFailed(r, seen, h, m)
 	case m.To == from || m.To.Acting():
 		return false
 	}
+	return t.installEnded(r, seen, h, m)
+}
+
+// installEnded records an install order that did not simply succeed, and reports whether it was one. A host that
+// has kept some updates soaks with those. Any other host leaves its wave, so that it holds no other host up.
+func (t *turn) installEnded(r *rollout.Rollout, seen *inventory.HostStatus, h *state.Host, m state.Move) bool {
+	report := &seen.Report
 	result := t.resultOf(r, h, report)
-	if result == nil || m.To == rollout.Soaking && result.Changed && len(result.LeftOut) == 0 && !result.Persisted {
+	if result == nil {
 		return false
 	}
-	o, live := t.outcome(r, seen, h, result), t.restores(h, report.Kernel)
-	accuses := slices.ContainsFunc(o.Findings, rollout.Finding.Accuses)
-	if m.To == rollout.Soaking && result.Changed {
-		m.Outcome, o.Unrepaired = o, result.Persisted
+	keptUpdates := m.To == rollout.Soaking && result.Changed
+	if keptUpdates && len(result.LeftOut) == 0 && !result.Persisted {
+		return false
+	}
+	o := t.outcome(r, seen, h, result)
+	m.Outcome = o
+	if keptUpdates {
+		o.Unrepaired = result.Persisted
 		t.move(seen, m)
 		return true
 	}
-	if m.To == rollout.Failed && result.Changed {
+	undoFailed := m.To == rollout.Failed && result.Changed
+	wentWrong := m.To == rollout.Failed || len(o.Findings) > 0
+	blamesUpdate := slices.ContainsFunc(o.Findings, rollout.Finding.Accuses)
+	m.Code = ""
+	switch {
+	case undoFailed:
 		m.Code, o.Kept = reason.RevertFailed, ""
-	} else if m.Code = ""; onlyDropped(r, o) { // nothing is wrong with the host, so the next run must not wait for it
+	case onlyDropped(r, o): // nothing is wrong with the host, so the next run must not wait for it
 		m.Reason = o.Findings[0].Detail
-	} else if !accuses && (m.To == rollout.Failed || len(o.Findings) > 0) {
-		if len(o.Findings) == 0 {
-			o.Findings = []rollout.Finding{{Code: cmp.Or(report.Code, reason.HostSetAside), Detail: said(report), UnitLog: result.UnitLog, Output: result.Output}}
-		}
-		m.Reason = cmp.Or(o.Findings[0].Detail, string(o.Findings[0].Code))
-		o.Aside = &state.Aside{Rollout: r.ID, Code: o.Findings[0].Code, Reason: m.Reason, List: report.Updates.Digest}
-		if f := o.Findings[0]; f.Code == reason.PackageNotOffered && len(f.Releases) > 0 {
-			o.Aside.Missing = f.Releases[0]
-		}
+	case wentWrong && !blamesUpdate:
+		setAside(r, o, report, result)
+		m.Reason = o.Aside.Reason
 	}
-	m.To, m.Live, m.Booted, m.Firmware, m.Outcome = rollout.Waiting, live, nil, state.FirmwareBoot{}, o
+	m.To, m.Live, m.Booted, m.Firmware = rollout.Waiting, t.restores(h, report.Kernel), nil, state.FirmwareBoot{}
 	t.move(seen, m)
 	return true
+}
+
+// setAside completes the outcome of an order that failed for a fault of the host, such as a full disk.
+func setAside(r *rollout.Rollout, o *state.Outcome, report *wire.Report, result *wire.UpdateResult) {
+	if len(o.Findings) == 0 {
+		o.Findings = []rollout.Finding{{Code: cmp.Or(report.Code, reason.HostSetAside), Detail: said(report), UnitLog: result.UnitLog, Output: result.Output}}
+	}
+	f := o.Findings[0]
+	o.Aside = &state.Aside{Rollout: r.ID, Code: f.Code, Reason: cmp.Or(f.Detail, string(f.Code)), List: report.Updates.Digest}
+	if f.Code == reason.PackageNotOffered && len(f.Releases) > 0 {
+		o.Aside.Missing = f.Releases[0]
+	}
 }
 
 // onlyDropped reports whether an order failed only because the archives have dropped its proven versions.
@@ -114,7 +139,8 @@ func (t *turn) outcome(r *rollout.Rollout, seen *inventory.HostStatus, h *state.
 			}
 		}
 		f.Releases = slices.Compact(slices.Sorted(slices.Values(f.Releases)))
-		if f.Evidence = l.Evidence; f.Accuses() && l.Evidence == (verdict.Evidence{}) {
+		f.Evidence = l.Evidence
+		if f.Accuses() && l.Evidence == (verdict.Evidence{}) {
 			f.Evidence = releasedEvidence(r, &seen.Report, l)
 		}
 		if f.Evidence != (verdict.Evidence{}) {
@@ -130,7 +156,8 @@ func (t *turn) outcome(r *rollout.Rollout, seen *inventory.HostStatus, h *state.
 	}
 	order := map[bool]int{false: 1}
 	slices.SortStableFunc(o.Findings, func(a, b rollout.Finding) int { return order[a.Accuses()] - order[b.Accuses()] })
-	if o.Findings = o.Findings[:min(len(o.Findings), maxFindings)]; len(o.Findings) > 0 {
+	o.Findings = o.Findings[:min(len(o.Findings), maxFindings)]
+	if len(o.Findings) > 0 {
 		f := &o.Findings[0]
 		f.UnitLog, f.Output, f.Installations = result.UnitLog, result.Output, result.Installations
 	}
@@ -182,7 +209,9 @@ func releasedEvidence(r *rollout.Rollout, report *wire.Report, l packages.LeftOu
 // soakFailed records that a host which is back in rotation has failed its order. Only released agents do that.
 func (t *turn) soakFailed(r *rollout.Rollout, seen *inventory.HostStatus, h *state.Host, m state.Move) bool {
 	report := &seen.Report
-	if h.Act.CalledOff || report.Phase != wire.PhaseFailed || report.Nonce != h.Act.Nonce || r.Undoing[seen.ID] || r.Phase == rollout.PhaseReverting {
+	failedOrder := !h.Act.CalledOff && report.Phase == wire.PhaseFailed && report.Nonce == h.Act.Nonce
+	undoesAnyway := r.Undoing[seen.ID] || r.Phase == rollout.PhaseReverting
+	if !failedOrder || undoesAnyway {
 		return false
 	}
 	if report.UpdateResult == nil && m.To != rollout.Failed { // a live patch has failed, not the update
@@ -210,7 +239,8 @@ func (t *turn) cutSoakFailed(seen *inventory.HostStatus, h *state.Host) bool {
 // accuse records a trouble with the installed updates that a result names, and reports whether that is news.
 func (t *turn) accuse(r *rollout.Rollout, seen *inventory.HostStatus, h *state.Host, result *wire.UpdateResult, why string) bool {
 	kept := h.InstallOf(r.ID)
-	if kept == nil || h.Trouble != nil && (h.Trouble.Final || h.Trouble.Tested()) {
+	recorded := h.Trouble != nil && (h.Trouble.Final || h.Trouble.Tested())
+	if kept == nil || recorded {
 		return false
 	}
 	// The result also repeats the culprits that the host found before it returned to rotation.
@@ -231,7 +261,9 @@ func (t *turn) accuse(r *rollout.Rollout, seen *inventory.HostStatus, h *state.H
 func (t *turn) undoEnded(r *rollout.Rollout, seen *inventory.HostStatus, h *state.Host, m state.Move) bool {
 	x, order := h.InstallOf(r.ID), h.Act.Packages
 	result := seen.Report.UpdateResult
-	m.Persisted = result != nil && result.Persisted || h.Trouble.TestedIn(r.ID) && seen.Report.Down.Symptom != ""
+	reportsPersisted := result != nil && result.Persisted
+	downAfterTest := h.Trouble.TestedIn(r.ID) && seen.Report.Down.Symptom != ""
+	m.Persisted = reportsPersisted || downAfterTest
 	var stays []packages.Release
 	if m.To == rollout.Reverted {
 		stays = staying(r, h, result)
@@ -261,10 +293,13 @@ func (t *turn) undoEnded(r *rollout.Rollout, seen *inventory.HostStatus, h *stat
 
 // ingestAside ends the wait of a host that was set aside once it has other updates pending, or is no longer down.
 func (t *turn) ingestAside(seen *inventory.HostStatus, h *state.Host) bool {
-	if h == nil || h.Aside == nil || h.Phase.Acting() || seen.Restored {
+	waitsAside := h != nil && h.Aside != nil && !h.Phase.Acting()
+	if !waitsAside || seen.Restored {
 		return false
 	}
-	if digest := seen.Report.Updates.Digest; (digest == "" || digest == h.Aside.List) && !t.recovered(seen, h) {
+	digest := seen.Report.Updates.Digest
+	hasOtherUpdates := digest != "" && digest != h.Aside.List
+	if !hasOtherUpdates && !t.recovered(seen, h) {
 		return false
 	}
 	kind := state.AsideCleared
@@ -296,12 +331,14 @@ func (t *turn) stillLacksSpace(seen *inventory.HostStatus, a *state.Aside) bool 
 // ingestReturn follows a host that was given up during its order, and has finished it since. After the
 // rollout's revert the host undoes the order. Before, it is noted for a revert that does not reach it.
 func (t *turn) ingestReturn(seen *inventory.HostStatus, h *state.Host) bool {
-	if h == nil || h.Phase != rollout.Failed || h.Act == nil || h.Act.Pick == "" {
+	if !failedInstall(h) {
 		return false
 	}
 	r, report := t.State.Rollout(h.Rollout), &seen.Report
+	changedNothing := report.UpdateResult != nil && !report.UpdateResult.Changed
+	hasUpdates := settled(report.Phase) && h.NeedsWayBack(h.Phase, *report) && !changedNothing
 	switch {
-	case r.Undoing[seen.ID] || !settled(report.Phase) || !h.NeedsWayBack(h.Phase, *report) || report.UpdateResult != nil && !report.UpdateResult.Changed:
+	case r.Undoing[seen.ID] || !hasUpdates:
 		return false
 	case r.Phase == rollout.PhaseReverted:
 		t.event(state.UpdateEvent{Kind: state.UndoDue, Rollout: r.ID, Host: seen.ID})
@@ -316,8 +353,18 @@ func (t *turn) ingestReturn(seen *inventory.HostStatus, h *state.Host) bool {
 // givenUp reports whether a rollout has lost a host during its install order, and has no record of what it installed.
 // A released agent also fails without such a record when it has undone the order itself.
 func givenUp(r *rollout.Rollout, seen *inventory.HostStatus, h *state.Host) bool {
-	return h != nil && h.Rollout == r.ID && h.Phase == rollout.Failed && h.Act != nil && h.Act.Pick != "" && h.InstallOf(r.ID) == nil &&
-		(seen.Report.Protocol >= wire.UpdatesProtocol || r.CrashedHost(seen.ID))
+	if !failedInstall(h) || h.Rollout != r.ID || h.InstallOf(r.ID) != nil {
+		return false
+	}
+	return seen.Report.Protocol >= wire.UpdatesProtocol || r.CrashedHost(seen.ID)
+}
+
+// failedInstall reports whether a host's last order was to install updates, and counts as failed. h may be nil.
+func failedInstall(h *state.Host) bool {
+	if h == nil || h.Act == nil {
+		return false
+	}
+	return h.Phase == rollout.Failed && h.Act.Pick != ""
 }
 
 // strandAbsent notes the hosts that were given up and have not ended their order, before a rollout
@@ -328,7 +375,8 @@ func (t *turn) strandAbsent(r *rollout.Rollout) (found bool) {
 	}
 	for _, x := range t.Index.All() {
 		if phase := x.Status.Report.Phase; givenUp(r, x.Status, x.Decided) && !settled(phase) && !gaveUp(phase) {
-			if found = true; !t.full() {
+			found = true
+			if !t.full() {
 				t.event(state.UpdateEvent{Kind: state.Stranded, Rollout: r.ID, Host: x.Status.ID})
 			}
 		}

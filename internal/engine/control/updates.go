@@ -55,8 +55,14 @@ func (t *turn) unproven(r *rollout.Rollout, c rollout.Change) bool {
 		bad, ruled := t.State.Ruled(r, release)
 		return ruled && bad.Ruling.Evidence.Symptom.Code == verdict.HostCrashed
 	})
-	oneCrash := (c.By == gate.RuleCap || c.By == gate.RuleEvidence) && len(r.Struck()) == 1 && r.Crashed[r.Pardoned].Signed() && len(state.KernelCode(r)) == 0
-	return c.By == gate.RuleUnhealthy || oneCrash && !crashedBefore
+	switch c.By {
+	case gate.RuleUnhealthy:
+		return true
+	case gate.RuleCap, gate.RuleEvidence:
+		oneReportedCrash := len(r.Struck()) == 1 && r.Crashed[r.Pardoned].Signed()
+		return oneReportedCrash && !crashedBefore && len(state.KernelCode(r)) == 0
+	}
+	return false
 }
 
 func (t *turn) verdictOn(release packages.Release, record *state.TrackRecord) string {
@@ -82,38 +88,68 @@ func (t *turn) canaries() {
 	}
 }
 
-// canary returns what has become of a canary, or "" while it is still testing.
+// canary returns whether a canary has passed or is lost, or "" while it is still testing. Another host takes the place of a lost one.
 func (t *turn) canary(r *rollout.Rollout, c rollout.Canary) state.UpdateEventKind {
 	h, seen := t.State.Decided(c.Host), t.Inventory.Host(c.Host)
-	place := h.In(r.ID)
-	soaked := place.Phase.Exposed() && !c.Until.IsZero() && !t.Now.Before(c.Until)
+	if seen == nil {
+		return state.CanaryLost
+	}
+	place, offline := h.In(r.ID), inventory.Quiet(r, seen, t.Now)
+	awaitsVerdict := h.Trouble.Accuses(r.ID) && !offline && c.Interrupted.IsZero()
+	soaked := place.Phase.Exposed() && t.reached(c.Until)
 	switch {
-	case seen != nil && h.Trouble.Accuses(r.ID) && !inventory.Quiet(r, seen, t.Now) && c.Interrupted.IsZero():
+	case awaitsVerdict:
 		return ""
-	case seen == nil, !place.Leased && !soaked: // most orders end a released agent's checks of an update
+	case !place.Leased && !soaked: // most orders end a released agent's checks of an update
 		return state.CanaryLost
 	case t.Inventory.AwaitsReport(r, seen, t.Now):
 		return ""
-	case !c.Interrupted.IsZero() && (!t.Now.Before(r.RetestBy(c)) || h.Phase == rollout.Waiting && inventory.Quiet(r, seen, t.Now)):
+	case t.dropsOut(r, c, offline):
 		return state.CanaryLost
-	case c.Until.IsZero() && r.Hold.Rule == "" && t.lags(r, c.Host):
-		return state.CanaryLost
-	case c.Until.IsZero():
-		return ""
-	case inventory.Quiet(r, seen, t.Now) && r.Hold.Rule == "":
-		return state.CanaryLost
-	case !r.Phase.Open() || r.Hold.Rule != "" || h.Trouble.Accuses(r.ID) || t.Unmeasured(r) || seen.Unheard:
-		return ""
-	case t.Now.Before(c.Until) || r.CanarySoak(place.Wave) >= signOfLife && seen.Heard.Before(c.Until):
-		return ""
+	case t.soakIsOver(r, c, seen) && t.mayPass(r, h):
+		return state.CanaryPassed
 	}
-	return state.CanaryPassed
+	return ""
+}
+
+// dropsOut reports whether a canary is unlikely to finish its test. A held rollout keeps an offline or stuck
+// canary, because that host may be the cause of the hold.
+func (t *turn) dropsOut(r *rollout.Rollout, c rollout.Canary, offline bool) bool {
+	if !c.Interrupted.IsZero() {
+		cannotRetest := offline && t.State.Decided(c.Host).Phase == rollout.Waiting
+		if cannotRetest || !t.Now.Before(r.RetestBy(c)) {
+			return true
+		}
+	}
+	switch {
+	case r.Hold.Rule != "":
+		return false
+	case c.Until.IsZero(): // it is still installing
+		return t.lags(r, c.Host)
+	}
+	return offline
+}
+
+// soakIsOver reports whether a canary's soak has ended. Unless the soak is very short, the host must have reported since.
+func (t *turn) soakIsOver(r *rollout.Rollout, c rollout.Canary, seen *inventory.HostStatus) bool {
+	if !t.reached(c.Until) || seen.Unheard {
+		return false
+	}
+	needsReport := r.CanarySoak(t.State.Decided(c.Host).In(r.ID).Wave) >= signOfLife
+	return !needsReport || !seen.Heard.Before(c.Until)
+}
+
+// mayPass reports whether neither the gate, nor missing metrics, nor a symptom leaves a canary's result in doubt.
+func (t *turn) mayPass(r *rollout.Rollout, h *state.Host) bool {
+	gateIsOpen := r.Phase.Open() && r.Hold.Rule == ""
+	return gateIsOpen && !h.Trouble.Accuses(r.ID) && !t.Unmeasured(r)
 }
 
 // lags reports whether a host is stuck or offline in the middle of its order. If that holds no rollout, nobody would end the wait for it.
 func (t *turn) lags(r *rollout.Rollout, id fleet.HostID) bool {
 	w := t.attention(r)
-	return r.Phase.Open() && t.State.Decided(id).Trouble == nil && (slices.Contains(w.Stuck, id) || slices.Contains(w.Silent, id))
+	stalled := slices.Contains(w.Stuck, id) || slices.Contains(w.Silent, id)
+	return stalled && r.Phase.Open() && t.State.Decided(id).Trouble == nil
 }
 
 // sharesTrial reports whether an admission has to wait for the next turn, because another one in
@@ -123,7 +159,8 @@ func (t *turn) sharesTrial(m state.Move) bool {
 		return false
 	}
 	return slices.ContainsFunc(t.rec.Moves, func(o state.Move) bool {
-		return m.Carry != nil && o.Carry != nil || slices.ContainsFunc(m.Trial, func(x packages.Release) bool { _, found := slices.BinarySearch(o.Trial, x); return found })
+		bothAddSets := m.Carry != nil && o.Carry != nil
+		return bothAddSets || slices.ContainsFunc(m.Trial, func(x packages.Release) bool { _, found := slices.BinarySearch(o.Trial, x); return found })
 	})
 }
 
@@ -133,11 +170,11 @@ func (t *turn) allUpdatesFailed(r *rollout.Rollout) rollout.Change {
 	if !r.Phase.Open() || r.Proven(t.Now) || !slices.ContainsFunc(r.Findings, rollout.Finding.Accuses) {
 		return rollout.Change{}
 	}
-	wave, _ := r.Current()
 	var verdicts []string
 	for _, release := range r.Releases() {
 		record := t.State.Updates.Of(release).For(r)
-		if !record.Outweighed() || mayBeOutage(record) || t.mayWork(r, release, record) || !t.State.UpdateBlockedFor(r, release) && (wave < len(r.Waves) || r.Phase != rollout.PhaseRunning || t.hasSecondOpinion(release)) {
+		mayBeGood := !record.Outweighed() || mayBeOutage(record) || t.mayWork(r, release, record)
+		if mayBeGood || t.awaitsSecondCanary(r, release) {
 			return rollout.Change{}
 		}
 		verdicts = append(verdicts, t.verdictOn(release, record))
@@ -146,6 +183,16 @@ func (t *turn) allUpdatesFailed(r *rollout.Rollout) rollout.Change {
 		return rollout.Change{}
 	}
 	return reverts(r, gate.Finding{Rule: gate.RuleUnhealthy, Level: gate.LevelRevert, Text: humanize.List(verdicts, 2, len(verdicts))})
+}
+
+// awaitsSecondCanary reports whether an update that has failed is not blocked yet, and another host may still test it.
+func (t *turn) awaitsSecondCanary(r *rollout.Rollout, release packages.Release) bool {
+	if t.State.UpdateBlockedFor(r, release) {
+		return false
+	}
+	wave, _ := r.Current()
+	wavesAreOver := wave >= len(r.Waves) && r.Phase == rollout.PhaseRunning
+	return !wavesAreOver || t.hasSecondOpinion(release)
 }
 
 // mayBeOutage reports whether hosts run an update well, and too little speaks against it to take it from them:
@@ -174,20 +221,36 @@ func (t *turn) mayWork(r *rollout.Rollout, release packages.Release, record *sta
 		return slices.Contains(c.Releases, release) && open && len(record.Witnesses) > 0
 	})
 	spared := slices.ContainsFunc(t.State.Updates.Of(release).Own(r).Ruling().Spared, func(g peers.Group) bool { return record.Group(g).Claims == 0 })
-	return onTrial || t.State.OnRetry(r, release) || spared && len(record.Witnesses) > 0
+	worksInOneGroup := spared && len(record.Witnesses) > 0
+	return onTrial || t.State.OnRetry(r, release) || worksInOneGroup
 }
 
 // awaitsHosts reports whether a package wave that has no host to take stays open for one. A wave
 // with a selector tests the set for the later ones, so it waits until one of its hosts runs it.
 func (t *turn) awaitsHosts(r *rollout.Rollout, wave int) bool {
 	p, selector := t.Planner(r), r.Policy.Waves[wave].Select
-	if had, _ := p.Idle(wave); selector == nil && r.TakenAny() || selector != nil && (had > 0 || wave == len(r.Waves)-1) {
+	if selector == nil {
+		return !r.TakenAny() && t.hasBusyHost(r, p)
+	}
+	had, _ := p.Idle(wave)
+	nothingToTest := had > 0 || wave == len(r.Waves)-1
+	if nothingToTest {
 		return false
 	}
 	for i, b := range p.Blocks {
+		mayGetUpdates := b.Kind != eligible.KindHas && b.Kind != eligible.KindBad
+		if mayGetUpdates && selector.Matches(t.Index.Hosts[i].Status.Labels) {
+			return true
+		}
+	}
+	return false
+}
+
+// hasBusyHost reports whether an online host could take a rollout's updates once its present order ends.
+func (t *turn) hasBusyHost(r *rollout.Rollout, p *index.Planner) bool {
+	for i, b := range p.Blocks {
 		// The planner is not told when a host that is already out of service goes offline.
-		if seen := t.Index.Hosts[i].Status; selector == nil && b.Kind == eligible.KindBusy && !inventory.Quiet(r, seen, t.Now) ||
-			selector != nil && b.Kind != eligible.KindHas && b.Kind != eligible.KindBad && selector.Matches(seen.Labels) {
+		if b.Kind == eligible.KindBusy && !inventory.Quiet(r, t.Index.Hosts[i].Status, t.Now) {
 			return true
 		}
 	}
@@ -211,7 +274,9 @@ func (t *turn) undoUpdates(r *rollout.Rollout) {
 func (t *turn) undoOrder(r *rollout.Rollout, seen *inventory.HostStatus, h *state.Host) packages.Order {
 	whole, undoing := r.Undoing[seen.ID]
 	x := h.InstallOf(r.ID)
-	if whole || !undoing || x == nil || seen.Report.Protocol < wire.UpdatesProtocol {
+	undoesSome := undoing && !whole
+	canUndoSome := x != nil && seen.Report.Protocol >= wire.UpdatesProtocol
+	if !undoesSome || !canUndoSome {
 		return h.Act.Packages.Reversed()
 	}
 	releases := h.WithdrawnOf(r, x.Pick)
