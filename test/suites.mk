@@ -186,10 +186,11 @@ bench-downtime: setup packages ## Compare the services' time down during Debian'
 bench-gate: ## Measure how often the gate stops good patches, and how early it stops bad ones
 	$(GO) run ./tools/gatebench
 
-bench-plan: ## Measure the planner and the simulator with a million hosts
+bench-plan: ## Measure the planner and the simulator with a million hosts, and check the simulator's allocations per host
 	@$(call benchmark,internal/engine/plan,Million) | $(figures)
 	@$(call run,internal/engine/explain,TestMakespan.*,10m) -v | $(figures)
 	@$(call benchmark,internal/sim,Million) | $(figures)
+	@$(call benchmark,internal/sim,AllocationsPerHost) | $(figures)
 
 bench-history: ## Measure the cost of 500 completed rollouts on a server with 10,000 hosts
 	@$(call benchmark,internal/server,History) | grep '^bench '
