@@ -75,7 +75,7 @@ func (e *Terms) hasPatch(h *state.Host, seen *inventory.HostStatus, task *Task, 
 		return nil
 	case owner.Leased && e.s.LeaseOf(h, now).Holder != nil:
 		return e.leasedTo(e.s.LeaseOf(h, now), now)
-	case by != nil && by.Phase == rollout.PhaseAborted && !by.Over(owner.Wave) && e.s.Newer(r, by):
+	case abortedDuring(by, owner.Wave) && e.s.Newer(r, by):
 		return nil
 	}
 	switch lost := h.LostPatch(seen.Report); {
@@ -91,9 +91,16 @@ func (e *Terms) hasPatch(h *state.Host, seen *inventory.HostStatus, task *Task, 
 	return nil
 }
 
+// abortedDuring reports whether a rollout was aborted before a wave had ended. r may be nil.
+func abortedDuring(r *rollout.Rollout, wave int) bool {
+	return r != nil && r.Phase == rollout.PhaseAborted && !r.Over(wave)
+}
+
 // unknownPatch protects a live patch that a host got after the backup from which the server was restored.
 func (e *Terms) unknownPatch(h *state.Host, task *Task) *Blocker {
-	if h.Live == "" || h.Live == task.live || e.s.Reverted(h.Live).Rollout != "" || !e.Rollout.Started.Before(h.Since) {
+	runsOther := h.Live != "" && h.Live != task.live
+	seenAfterStart := e.Rollout.Started.Before(h.Since)
+	if !runsOther || !seenAfterStart || e.s.Reverted(h.Live).Rollout != "" {
 		return nil
 	}
 	if runs, known := e.v.Catalog[h.Live]; known && runs.Manifest.Created.Before(e.v.Catalog[task.live].Manifest.Created) {
@@ -162,7 +169,8 @@ func (e *Terms) dueRevert(h *state.Host, seen *inventory.HostStatus, task *Task)
 	}
 	for p := range h.Places() { // what the gate has condemned may crash the host during any other action
 		condemned := p.Act.Part() != state.Part{} && reverting(p.Rollout) && e.s.Rollout(p.Rollout).StoppedBy != ""
-		if condemned && p.Act.Reversible() && e.Rollout.Policy.Urgency != policy.Emergency && e.s.Stands(h, p, &seen.Report) {
+		revertGoesFirst := condemned && p.Act.Reversible() && e.Rollout.Policy.Urgency != policy.Emergency
+		if revertGoesFirst && e.s.Stands(h, p, &seen.Report) {
 			return Blocked(KindBusy, "the host has reverted it", "has a change that rollout %s is reverting", p.Rollout)
 		}
 	}
@@ -223,5 +231,7 @@ func (o *Task) part() state.Part {
 // KeepsPlace reports whether the wait ends by itself soon, so that no wave ends without the host.
 func (b *Blocker) KeepsPlace() bool {
 	awaitsCanary := b.Code == reason.UpdateOnTrial && b.Kind == KindWave
-	return awaitsCanary || b.Code == reason.UpdateListPending || b.Code == reason.ShardsPending || !b.LeasedUntil.IsZero()
+	awaitsReport := b.Code == reason.UpdateListPending || b.Code == reason.ShardsPending
+	awaitsLease := !b.LeasedUntil.IsZero()
+	return awaitsCanary || awaitsReport || awaitsLease
 }

@@ -48,6 +48,12 @@ type candidate struct {
 	excluded Match
 }
 
+// installable reports whether any host could install the package: as an upgrade, or because it is new to all.
+func (c candidate) installable() bool {
+	onlyNew := c.added && !c.installed
+	return c.upgradable || onlyNew
+}
+
 // add counts a list that n hosts report. The result does not depend on the order of the lists.
 func (b *ballot) add(updates *inventory.Updates, l *packages.List, n int) {
 	b.format = max(b.format, l.Format)
@@ -85,7 +91,9 @@ func (b *ballot) add(updates *inventory.Updates, l *packages.List, n int) {
 			u, match = older, min(match, b.filter.Match(l.Platform, older, security)) // it may lack the wanted fix
 			count(u, match)
 		}
-		if older := b.fleet.substitute(l.Format, u); older != nil && match.Selected() && b.filter.Match(l.Platform, older, security).Selected() && b.promotion.allows(older.Release(), false) {
+		older := b.fleet.substitute(l.Format, u)
+		stillWanted := older != nil && match.Selected() && b.filter.Match(l.Platform, older, security).Selected()
+		if stillWanted && b.promotion.allows(older.Release(), false) {
 			b.fleet.replaced[u.Release()] = true
 			count(older, match)
 		}

@@ -55,7 +55,8 @@ func (e *Terms) PlanBoot(h *inventory.HostStatus, o *Task) PlannedBoot {
 			o.act.Name = name
 		}
 	}
-	if !r.Can(wire.ActionReboot) || !o.Does().Boots() && o.set == nil {
+	mayReboot := o.Does().Boots() || o.set != nil
+	if !mayReboot || !r.Can(wire.ActionReboot) {
 		return PlannedBoot{}
 	}
 	var updated []string

@@ -23,14 +23,21 @@ func CannotCheck(support wire.CheckSupport) *Blocker {
 
 // uncheckable returns why the policy's checks, or a failed configuration test, keep a host from starting, or nil.
 func (e *Terms) uncheckable(h *inventory.HostStatus) *Blocker {
-	var b *Blocker
 	if len(e.Rollout.Policy.Checks) > 0 {
-		b = CannotCheck(h.Report.PolicyChecks)
+		if b := CannotCheck(h.Report.PolicyChecks); b != nil {
+			return b
+		}
 	}
-	if f := e.failedChecks(e.s.Decided(h.ID)); b == nil && f != nil && !f.Retry.IsZero() && !f.Repairable(e.Rollout, h.ID) && !e.retriesHost(f.Rollout, f.At, f.Tries) {
-		b = Blocked(KindFailed, "afloat tries again", "skipped for now: %s", f.Reason).WithCode(reason.HostSetAside)
-		b.Until = f.Retry
+	f := e.failedChecks(e.s.Decided(h.ID))
+	if f == nil || f.Retry.IsZero() {
+		return nil
 	}
+	skipsWait := f.Repairable(e.Rollout, h.ID) || e.retriesHost(f.Rollout, f.At, f.Tries)
+	if skipsWait {
+		return nil
+	}
+	b := Blocked(KindFailed, "afloat tries again", "skipped for now: %s", f.Reason).WithCode(reason.HostSetAside)
+	b.Until = f.Retry
 	return b
 }
 
@@ -38,7 +45,8 @@ func (e *Terms) uncheckable(h *inventory.HostStatus) *Blocker {
 // a fault that may have passed. The host then need not wait for its retry.
 func (e *Terms) retriesHost(setAsideBy string, at time.Time, tries int) bool {
 	by := e.s.Rollout(setAsideBy)
-	return by != nil && len(by.Sets) > 0 && by.Continues(e.Rollout) && e.Rollout.IsNextRun(by.ID, at, tries)
+	samePackagePolicy := by != nil && len(by.Sets) > 0 && by.Continues(e.Rollout)
+	return samePackagePolicy && e.Rollout.IsNextRun(by.ID, at, tries)
 }
 
 // failedChecks returns nil unless the rollout's policy has set the host aside. h may be nil.

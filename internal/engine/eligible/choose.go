@@ -50,10 +50,17 @@ func (c *Chooser) newest(format packages.Format, id binary, fits func(packages.E
 // newest one which is not newer than the host's own offer: its repositories cannot have a later one.
 func (c *Chooser) Upgrade(format packages.Format, u *packages.Update, allowed func(packages.Entry) bool) int {
 	return c.newest(format, binary{u.Name, u.Arch}, func(e packages.Entry) bool {
-		return !e.Dependency && u.Installed != "" && format.Compare(u.Installed, e.Version) < 0 &&
-			(c.pinned[e.Release] || format.Compare(e.Version, u.Version) <= 0) && allowed(e) &&
-			// Hosts may disagree about the source of a package: released agents add its epoch on dnf hosts.
-			(e.Version != u.Version || e.Release == u.Release() || allowed(packages.Entry{Package: e.Package, Release: u.Release()}))
+		upgrades := !e.Dependency && u.Installed != "" && format.Compare(u.Installed, e.Version) < 0
+		if !upgrades {
+			return false
+		}
+		available := c.pinned[e.Release] || format.Compare(e.Version, u.Version) <= 0
+		if !available || !allowed(e) {
+			return false
+		}
+		// Hosts may disagree about the source of a package: released agents add its epoch on dnf hosts.
+		hasOtherName := e.Version == u.Version && e.Release != u.Release()
+		return !hasOtherName || allowed(packages.Entry{Package: e.Package, Release: u.Release()})
 	})
 }
 
@@ -106,8 +113,8 @@ func (c *Chooser) withDependencies(l *packages.List, install []int, allowed func
 			if u == nil {
 				return e.Dependency && allowed(e)
 			}
-			// What other hosts upgrade may be new on this one.
-			return (e.Dependency || u.Installed == "") && l.Format.Compare(e.Version, u.Version) <= 0 && allowed(e)
+			mayBePulledIn := e.Dependency || u.Installed == "" // what other hosts upgrade may be new on this one
+			return mayBePulledIn && l.Format.Compare(e.Version, u.Version) <= 0 && allowed(e)
 		})
 		if at >= 0 && !taken[id] {
 			p.Dependencies = append(p.Dependencies, at)

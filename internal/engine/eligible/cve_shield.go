@@ -59,7 +59,7 @@ func CVEShields(s *state.State, v *inventory.Inventory, p *policy.Policy, skip f
 		for i := range cases {
 			c := &cases[i]
 			skipped := skip != nil && skip(h, c)
-			if skipped || Agentless(h) != nil || s.Host(id).Gone != "" || protectedUntilFixed(v, h, *c) {
+			if skipped || takesNoOrders(s, h) || protectedUntilFixed(v, h, *c) {
 				continue
 			}
 			if found[c.Record.ID] == nil {

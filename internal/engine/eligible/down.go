@@ -39,7 +39,8 @@ func StopsRevert(s *state.State, v *inventory.Inventory, r *rollout.Rollout) []f
 	broken := slices.DeleteFunc(Unrepaired(s, v, r), func(id fleet.HostID) bool { return !slices.Contains(r.DownByRevert, id) })
 	for _, f := range r.Back.Broke {
 		h := s.Decided(f.Host)
-		if v.Host(f.Host) != nil && h != nil && h.FailedRevert != nil && !slices.Contains(broken, f.Host) {
+		unrepaired := v.Host(f.Host) != nil && h != nil && h.FailedRevert != nil
+		if unrepaired && !slices.Contains(broken, f.Host) {
 			broken = append(broken, f.Host)
 		}
 	}

@@ -34,10 +34,15 @@ func Downgrades(v *inventory.Inventory, p *policy.Policy) []string {
 // outgrown reports whether an order would boot a host into an older kernel, and no operator has asked for that.
 func (e *Terms) outgrown(act *state.Act, seen *inventory.HostStatus) bool {
 	r := e.Rollout
-	switch {
-	case act == nil || act.Action != wire.ActionReboot || act.Name == "" || e.s.Rollout(r.ID) == nil || !e.kernels.newer(seen.Report.Kernel, act.Name):
+	namesKernel := act != nil && act.Action == wire.ActionReboot && act.Name != ""
+	if !namesKernel {
 		return false
-	case !r.Remembered: // an earlier release started it, and noted no kernels
+	}
+	draft := e.s.Rollout(r.ID) == nil // its start will note the downgrades
+	if draft || !e.kernels.newer(seen.Report.Kernel, act.Name) {
+		return false
+	}
+	if !r.Remembered { // an earlier release started it, and noted no kernels
 		return r.PastItsWaves() || seen.BootTime > r.Started.Unix()
 	}
 	return !slices.Contains(r.Downgrades, seen.Report.Kernel.Release)

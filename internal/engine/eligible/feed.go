@@ -92,7 +92,8 @@ func feedShields(e *Terms, h *inventory.HostStatus) *choice {
 	t, r := e.Rollout.Policy.Target, &h.Report
 	_, live := e.v.InEffect(*r)
 	modules := slices.DeleteFunc(t.Modules(), func(m string) bool {
-		return slices.Contains(r.Shield.Blocks(), m) || r.Shield.Unused(t.Unused, m) != nil || e.v.CVEs.Forbids(m, r.Kernel) || e.v.CVEs.Clean(m, r.Kernel, live.CVEs)
+		cannotBlock := r.Shield.Unused(t.Unused, m) != nil || e.v.CVEs.Forbids(m, r.Kernel)
+		return cannotBlock || slices.Contains(r.Shield.Blocks(), m) || e.v.CVEs.Clean(m, r.Kernel, live.CVEs)
 	})
 	if len(modules) == 0 || !MayShield(e.v, h) || e.Rollout.Phase == rollout.PhaseComplete { // the next run decides anew
 		return has("has no module to block")

@@ -135,8 +135,10 @@ func (f *Filter) WantedSince(l *packages.List, u *packages.Update, needed time.T
 
 // passedOver reports whether a sighting is an earlier offer for an update, and is known not to be selected.
 func (f *Filter) passedOver(l *packages.List, u *packages.Update, s inventory.Sighting) bool {
-	incomplete := u.SourceVersion != "" && s.SourceVersion == "" || len(u.Advisories) > 0 && len(s.Advisories) == 0
-	if incomplete || l.Format.Compare(u.Installed, s.Version) >= 0 || l.Format.Compare(s.Version, u.Version) >= 0 {
+	lacksSource := u.SourceVersion != "" && s.SourceVersion == ""
+	lacksAdvisories := len(u.Advisories) > 0 && len(s.Advisories) == 0
+	earlierOffer := l.Format.Compare(u.Installed, s.Version) < 0 && l.Format.Compare(s.Version, u.Version) < 0
+	if lacksSource || lacksAdvisories || !earlierOffer {
 		return false
 	}
 	earlier := *u
@@ -165,7 +167,8 @@ func (f *Filter) Undecided(l *packages.List) (ids []string) {
 		kind, _, _ := strings.Cut(id, "-")
 		var undecided bool
 		if l.Format == packages.Deb {
-			undecided = (kind == "CVE" || issuers[kind] == l.Platform.OS) && (f.data.Lacks(l) || !f.knows(id))
+			mayConcernHost := kind == "CVE" || issuers[kind] == l.Platform.OS
+			undecided = mayConcernHost && (f.data.Lacks(l) || !f.knows(id))
 		} else {
 			undecided = issuers[kind] == "" && lacksDetails(l, kind == "CVE")
 		}

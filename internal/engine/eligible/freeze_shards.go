@@ -24,7 +24,8 @@ func fleetVersionsOf(s *state.State, v *inventory.Inventory, p *policy.Policy, l
 	var sets []packages.Set
 	for e := range v.Board.Sharing() {
 		for _, run := range e.Packages.Runs {
-			if run.Policy == p.Name && run.Target == p.Target.Name && run.MinAge >= p.Packages.MinAge && v.Wall(now).Before(run.Until) {
+			samePolicy := run.Policy == p.Name && run.Target == p.Target.Name
+			if samePolicy && run.MinAge >= p.Packages.MinAge && v.Wall(now).Before(run.Until) {
 				sets = append(sets, run.Sets...)
 			}
 		}
@@ -77,7 +78,7 @@ func (f *fleetVersions) has(release packages.Release) bool {
 
 // substitute returns the newest frozen update between a host's version and an offer that is not frozen, or nil.
 func (f *fleetVersions) substitute(format packages.Format, u *packages.Update) (older *packages.Update) {
-	if len(f.bySource) == 0 || u.Installed == "" || u.Held || f.has(u.Release()) {
+	if len(f.bySource) == 0 || !upgradable(u) || f.has(u.Release()) {
 		return nil
 	}
 	floor := u.Installed

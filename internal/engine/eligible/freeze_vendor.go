@@ -18,17 +18,20 @@ func levels(v *inventory.Inventory, p *policy.Policy, now time.Time) map[string]
 	for _, id := range v.Hosts() {
 		h := v.Host(id)
 		has, release := h.Report.Vendor.Value(), h.Report.Kernel.Release
-		if string(has.Name) != p.Target.Name || has.Latest == "" || vendors.Older(has.Latest, p.Target.Level) ||
-			!p.Select.Matches(h.Labels) || h.QuietFor(p.Timeouts.Silent, now) || !h.Report.Can(wire.ActionVendor) {
+		offered := string(has.Name) == p.Target.Name && has.Latest != "" && !vendors.Older(has.Latest, p.Target.Level)
+		if !offered || !hasVote(p, h, now) || !h.Report.Can(wire.ActionVendor) {
 			continue
 		}
 		level := cmp.Or(p.Target.Level, has.Latest)
 		best, known := chosen[release]
-		if _, err := vendors.ParseOrder(p.Target.VendorOrder(release, level).String()); err != nil || !known && len(chosen) == maxLines {
+		full := !known && len(chosen) == maxLines
+		if _, err := vendors.ParseOrder(p.Target.VendorOrder(release, level).String()); err != nil || full {
 			continue
 		}
 		votes[vote{release, level}]++
-		if lead := votes[vote{release, level}] - votes[vote{release, best}]; lead > 0 || lead == 0 && vendors.Older(best, level) {
+		lead := votes[vote{release, level}] - votes[vote{release, best}]
+		winsTie := lead == 0 && vendors.Older(best, level)
+		if lead > 0 || winsTie {
 			chosen[release] = level
 		}
 	}

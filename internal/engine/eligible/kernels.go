@@ -49,18 +49,26 @@ func kernels(v *inventory.Inventory, p *policy.Policy, now time.Time) map[string
 	for _, id := range v.Hosts() {
 		h := v.Host(id)
 		l := v.Updates.List(h.Report.Updates.Digest)
-		if l == nil || !p.Select.Matches(h.Labels) || h.QuietFor(p.Timeouts.Silent, now) || wire.CheckKernelName(l.Kernel) != nil {
+		if l == nil || !hasVote(p, h, now) || wire.CheckKernelName(l.Kernel) != nil {
 			continue
 		}
 		line := KernelLine(&h.Report)
 		best, known := chosen[line]
-		if !known && len(chosen) == maxLines || kernel.Flavour(l.Kernel) != kernel.Flavour(h.Report.Kernel.Release) {
+		full := !known && len(chosen) == maxLines
+		if full || kernel.Flavour(l.Kernel) != kernel.Flavour(h.Report.Kernel.Release) {
 			continue
 		}
 		votes[vote{line, l.Kernel}]++
-		if lead := votes[vote{line, l.Kernel}] - votes[vote{line, best}]; lead > 0 || lead == 0 && kernel.Later(l.Kernel, best) {
+		lead := votes[vote{line, l.Kernel}] - votes[vote{line, best}]
+		winsTie := lead == 0 && kernel.Later(l.Kernel, best)
+		if lead > 0 || winsTie {
 			chosen[line] = l.Kernel
 		}
 	}
 	return chosen
+}
+
+// hasVote reports whether a host's offer counts when a rollout freezes a version. That of an offline host may be stale.
+func hasVote(p *policy.Policy, h *inventory.HostStatus, now time.Time) bool {
+	return p.Select.Matches(h.Labels) && !h.QuietFor(p.Timeouts.Silent, now)
 }

@@ -56,8 +56,9 @@ type voter struct {
 func votersOf(s *state.State, v *inventory.Inventory, r *rollout.Rollout, on packages.Platform, now time.Time) voters {
 	out := voters{sets: r.AllSets(), groups: map[voter]int{}}
 	for _, h := range v.ByID {
-		gone := h.Offline(now) && (h.Ephemeral || h.Heard.Before(r.Started) || now.Sub(h.Heard) > offlineVoter)
-		if gone || h.Mode != fleet.ModeAct || h.Pause != nil || !h.Report.Can(wire.ActionPackages) || !r.Policy.Select.Matches(h.Labels) || OutsideSample(r, h.ID) {
+		inRollout := r.Policy.Select.Matches(h.Labels) && !OutsideSample(r, h.ID)
+		takesUpdates := mayAct(h) && h.Report.Can(wire.ActionPackages)
+		if !inRollout || !takesUpdates || outOfService(h, r, now) {
 			continue
 		}
 		x := voter{list: v.Updates.List(h.Report.Updates.Digest)}
@@ -74,6 +75,15 @@ func votersOf(s *state.State, v *inventory.Inventory, r *rollout.Rollout, on pac
 		out.all++
 	}
 	return out
+}
+
+// mayAct reports whether a host carries out orders: it neither only observes, nor is paused.
+func mayAct(h *inventory.HostStatus) bool { return h.Mode == fleet.ModeAct && h.Pause == nil }
+
+// outOfService reports whether an offline host is not expected back soon.
+func outOfService(h *inventory.HostStatus, r *rollout.Rollout, now time.Time) bool {
+	longOffline := h.Heard.Before(r.Started) || now.Sub(h.Heard) > offlineVoter
+	return h.Offline(now) && (h.Ephemeral || longOffline)
 }
 
 // lacking counts the hosts that lack each update of a set, or may lack it.
@@ -108,7 +118,7 @@ func pendingIn(l *packages.List, byName map[string][]packages.Entry) map[package
 	for i := range l.Updates {
 		u := &l.Updates[i]
 		for _, e := range byName[u.Name] {
-			if !u.Held && u.Installed != "" && l.Format.Compare(u.Installed, e.Version) < 0 {
+			if upgradable(u) && l.Format.Compare(u.Installed, e.Version) < 0 {
 				out[e.Release] = true
 			}
 		}

@@ -91,7 +91,8 @@ func (e *Terms) boot(r *wire.Report, release string) *choice {
 // rebootedSince reports whether any rollout has rebooted or replaced a host since a time. h may be nil.
 func rebootedSince(h *state.Host, at time.Time) bool {
 	for p := range h.Places() {
-		if p.Phase.Exposed() && p.Act != nil && p.Act.Action.EndsBoot() && !p.Started.Before(at) {
+		rebooted := p.Phase.Exposed() && p.Act != nil && p.Act.Action.EndsBoot()
+		if rebooted && !p.Started.Before(at) {
 			return true
 		}
 	}

@@ -119,19 +119,23 @@ func replacesMissing(set *packages.Set, format packages.Format, missing packages
 	return newer
 }
 
-// unready returns why a host takes no order for a set for now, or nil.
+// unready returns a blocker if a host was set aside and has to wait for its retry, or nil. It need not wait if
+// the cause cannot concern this set, or may have passed by this run.
 func (e *Terms) unready(h *state.Host, format packages.Format, set *packages.Set) *Blocker {
-	if h == nil {
+	if h == nil || h.Aside == nil || h.Aside.Retry.IsZero() {
 		return nil
 	}
-	if a := h.Aside; a != nil && !a.Retry.IsZero() && !replacesMissing(set, format, a.Missing) && !e.othersUnresolved(h) && !e.retriesAside(a) {
-		b := Blocked(KindFailed, "afloat tries again", "skipped for now: %s", a.Reason).WithCode(reason.HostSetAside)
-		if b.Until = a.Retry; a.Code == reason.RuleHostDown {
-			b.Reason = "down: " + a.Reason
-		}
-		return b
+	a := h.Aside
+	causeLiesElsewhere := replacesMissing(set, format, a.Missing) || e.othersUnresolved(h)
+	if causeLiesElsewhere || e.retriesAside(a) {
+		return nil
 	}
-	return nil
+	b := Blocked(KindFailed, "afloat tries again", "skipped for now: %s", a.Reason).WithCode(reason.HostSetAside)
+	b.Until = a.Retry
+	if a.Code == reason.RuleHostDown {
+		b.Reason = "down: " + a.Reason
+	}
+	return b
 }
 
 func (e *Terms) retriesAside(a *state.Aside) bool {
@@ -143,7 +147,9 @@ func (e *Terms) retriesAside(a *state.Aside) bool {
 // updates, and this rollout has yet to try it.
 func (e *Terms) othersUnresolved(h *state.Host) bool {
 	by := e.s.Rollout(h.Aside.Rollout)
-	return h.Aside.Code == reason.PackageUnresolved && by != nil && !by.Continues(e.Rollout) && h.In(e.Rollout.ID).Phase == ""
+	byOtherPolicy := by != nil && !by.Continues(e.Rollout)
+	untried := h.In(e.Rollout.ID).Phase == ""
+	return h.Aside.Code == reason.PackageUnresolved && byOtherPolicy && untried
 }
 
 // probes reports whether a host belongs to a wave with a selector that later waves still depend on.
@@ -166,7 +172,8 @@ func (e *Terms) updateTerms() *updateTerms {
 }
 
 func (e *Terms) chooseFor(key updateKey, id fleet.HostID, h *state.Host) *choice {
-	if h != nil && len(h.Rejected)+len(h.Dropped)+len(h.Withdrawn) > 0 || e.Rollout.CanaryOn(id) != nil {
+	hasOwnHistory := h != nil && len(h.Rejected)+len(h.Dropped)+len(h.Withdrawn) > 0
+	if hasOwnHistory || e.Rollout.CanaryOn(id) != nil { // so it cannot share the choice of similar hosts
 		return e.chooseUpdates(key, id, h)
 	}
 	known := e.updateTerms().choices
@@ -308,7 +315,9 @@ func (e *Terms) LeftOut(h *inventory.HostStatus) *Blocker {
 	decided := e.s.Decided(h.ID)
 	x, l := decided.InstallOf(e.Rollout.ID), e.v.Updates.List(h.Report.Updates.Digest)
 	switch {
-	case x == nil || x.Lacks == "" && (len(decided.Rejected) == 0 || l == nil):
+	case x == nil:
+		return nil
+	case x.Lacks == "" && (len(decided.Rejected) == 0 || l == nil): // it has its whole order, and no failure is known to keep more from it
 		return nil
 	case l == nil: // an agent has no list for a while after each start
 		return Blocked(KindOver, "a later rollout installs them", "left out some updates").WithCode(x.Lacks)

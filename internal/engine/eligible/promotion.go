@@ -141,8 +141,11 @@ func (p *promotion) ripening(sources []string) (times []time.Time) {
 
 // superseded returns the updates of a set that stand in for a newer offer.
 func (p *promotion) superseded(set *packages.Set) (out []packages.Release) {
+	if p == nil {
+		return nil
+	}
 	for _, e := range set.Entries() {
-		if p != nil && !e.Dependency && p.older[e.Release] && !slices.Contains(out, e.Release) {
+		if !e.Dependency && p.older[e.Release] && !slices.Contains(out, e.Release) {
 			out = append(out, e.Release)
 		}
 	}

@@ -14,7 +14,8 @@ func (c *Chooser) Proven(l *packages.List, p *policy.Policy, versions func(sourc
 	var entries []packages.Entry
 	for i := range l.Updates {
 		u := &l.Updates[i]
-		if u.Held || u.Name == serverPackage || excluded[u.Release().Source()] || p.Packages.Excludes(u.Name) {
+		excludedByPolicy := excluded[u.Release().Source()] || p.Packages.Excludes(u.Name)
+		if u.Held || u.Name == serverPackage || excludedByPolicy {
 			continue
 		}
 		e := c.provenFor(l.Format, u, versions(u.Release().Source()), allowed)
@@ -55,7 +56,8 @@ func newestProven(format packages.Format, u *packages.Update, floor string, vers
 			}
 			e.Version = version
 		}
-		if (floor == "" || format.Compare(floor, e.Version) < 0) && format.Compare(e.Version, u.Version) <= 0 && allowed(e) {
+		improves := floor == "" || format.Compare(floor, e.Version) < 0
+		if improves && format.Compare(e.Version, u.Version) <= 0 && allowed(e) {
 			best, floor, found = e, e.Version, true
 		}
 	}

@@ -8,7 +8,6 @@ import (
 	"github.com/afloat-project/afloat/internal/engine/inventory"
 	"github.com/afloat-project/afloat/internal/engine/policy"
 	"github.com/afloat-project/afloat/internal/engine/state"
-	"github.com/afloat-project/afloat/internal/model/fleet"
 	"github.com/afloat-project/afloat/internal/model/packages"
 	"github.com/afloat-project/afloat/internal/model/wire"
 )
@@ -51,7 +50,7 @@ func NewProvers() *Provers {
 
 // Add adds a host if the policy can prove updates on it.
 func (x *Provers) Add(s *state.State, v *inventory.Inventory, p *policy.Policy, h *inventory.HostStatus, now time.Time) {
-	if !p.Select.Matches(h.Labels) || now.Sub(h.Heard) > offlineVoter || h.Mode != fleet.ModeAct || h.Pause != nil {
+	if !p.Select.Matches(h.Labels) || now.Sub(h.Heard) > offlineVoter || !mayAct(h) {
 		return
 	}
 	if decided := s.Decided(h.ID); decided != nil {

@@ -28,7 +28,9 @@ func untrustedKey(v *inventory.Inventory, r *wire.Report, d bundle.Digest) *Bloc
 		if r.Protocol < wire.RotationProtocol || len(signer.Predecessors) == 0 {
 			return nil
 		}
-	case signer.ID == "" || slices.Contains(keys.Trusted, signer.ID) || kept && slices.Contains(keys.Histories, signer.KeptBy):
+	case signer.ID == "" || slices.Contains(keys.Trusted, signer.ID):
+		return nil
+	case kept && slices.Contains(keys.Histories, signer.KeptBy):
 		return nil
 	case !slices.ContainsFunc(signer.Predecessors, current): // also if the host has accepted another successor
 		return Blocked(KindAbility, pinKey, "does not trust the publisher key %s", signer.ID).WithCode(reason.PublisherKeyUntrusted)

@@ -98,7 +98,8 @@ func (r *resolver) addOffer(o *offer) {
 			r.entries = append(r.entries, packages.Entry{Package: c.Package, Release: release})
 			continue
 		}
-		if allowed && !blocked && !r.fleet.replaced[release] && (c.upgradable || c.added && !c.installed) && r.promotion.allows(release, true) {
+		permitted := allowed && !blocked && !r.fleet.replaced[release]
+		if permitted && c.installable() && r.promotion.allows(release, true) { // other updates may need it
 			r.entries = append(r.entries, packages.Entry{Package: c.Package, Release: release, Dependency: true})
 		}
 	}

@@ -12,7 +12,8 @@ func IgnoresRestartRules(r *wire.Report) bool {
 		return false
 	}
 	listed := r.Updates.Digest != "" || r.Updates.Error != ""
-	return listed || r.Protocol != 0 && r.Protocol < wire.UpdatesProtocol || len(r.Pending.Restart) > 0
+	oldProtocol := r.Protocol != 0 && r.Protocol < wire.UpdatesProtocol
+	return listed || oldProtocol || len(r.Pending.Restart) > 0
 }
 
 // CannotFollowRestartRules returns the blocker of a host whose agent would ignore the restarts of a policy.

@@ -36,16 +36,20 @@ func (e *Terms) trialElsewhere(on packages.Platform, release packages.Release) *
 	}
 	for shard, x := range others {
 		for _, trial := range x.Trials {
-			switch {
-			case trial.Limited && trial.Policy != scope.Policy:
-			case trial.Platform != scope.Platform || trial.Stopped && trial.Policy != scope.Policy:
-			case trial.Harmed && own.Final(e.Rollout, on, e.made):
-			case !trial.Harmed && (passed && !disputed || shard.Absent(e.made)):
-			case trial.Stopped:
-				return Blocked(KindWave, "that rollout is resumed or ended", "rollout %s of shard %s is held or paused with %s", trial.Rollout, shard.Shard, release).WithCode(reason.ShardsPending)
-			default:
-				return Blocked(KindWave, "that host's soak is over", "a host of shard %s is testing %s first", shard.Shard, release).WithCode(reason.UpdateOnTrial)
+			bindsOnlyItsPolicy := trial.Limited || trial.Stopped
+			concernsUs := trial.Platform == scope.Platform && (trial.Policy == scope.Policy || !bindsOnlyItsPolicy)
+			settled := passed && !disputed
+			worthWaiting := !settled && !shard.Absent(e.made)
+			if trial.Harmed { // only a full watch period in this shard outweighs that
+				worthWaiting = !own.Final(e.Rollout, on, e.made)
 			}
+			if !concernsUs || !worthWaiting {
+				continue
+			}
+			if trial.Stopped {
+				return Blocked(KindWave, "that rollout is resumed or ended", "rollout %s of shard %s is held or paused with %s", trial.Rollout, shard.Shard, release).WithCode(reason.ShardsPending)
+			}
+			return Blocked(KindWave, "that host's soak is over", "a host of shard %s is testing %s first", shard.Shard, release).WithCode(reason.UpdateOnTrial)
 		}
 	}
 	return nil

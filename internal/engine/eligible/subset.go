@@ -44,7 +44,7 @@ func drawSample(s *state.State, v *inventory.Inventory, p *policy.Policy, now ti
 	var able, unable []fleet.HostID
 	for _, id := range v.Hosts() {
 		h := v.Host(id)
-		if !p.Select.Matches(h.Labels) || Agentless(h) != nil || s.Host(id).Gone != "" || terms.Has(h) {
+		if !p.Select.Matches(h.Labels) || takesNoOrders(s, h) || terms.Has(h) {
 			continue
 		}
 		if task, _ := terms.Offer(h, now); task != nil {
@@ -58,4 +58,9 @@ func drawSample(s *state.State, v *inventory.Inventory, p *policy.Policy, now ti
 	}
 	slices.SortFunc(able, func(a, b fleet.HostID) int { return cmp.Compare(plan.Order(next, a), plan.Order(next, b)) })
 	return slices.Sorted(slices.Values(able[:p.Target.SampleSize(len(able))]))
+}
+
+// takesNoOrders reports whether a host has no agent, or has been replaced by another machine.
+func takesNoOrders(s *state.State, h *inventory.HostStatus) bool {
+	return Agentless(h) != nil || s.Host(h.ID).Gone != ""
 }

@@ -106,7 +106,8 @@ func (t *trials) assign(c *choice) {
 			waits, awaited = append(waits, release), cmp.Or(awaited, canary)
 		} else if t.needOf(release) != tested {
 			c.trial = append(c.trial, release)
-			c.first = c.first || t.restarts(release) && t.s.Updates.Of(release).For(t.Rollout).Group(t.key.peers).Claims == 0
+			firstInGroup := t.restarts(release) && t.s.Updates.Of(release).For(t.Rollout).Group(t.key.peers).Claims == 0
+			c.first = c.first || firstInGroup
 		}
 		if t.suspected(release) {
 			c.suspects = append(c.suspects, release)
@@ -128,7 +129,8 @@ func (t *trials) assign(c *choice) {
 func (t *trials) later(releases []packages.Release, h *state.Host) []packages.Release {
 	suspects := slices.DeleteFunc(slices.Clone(releases), func(release packages.Release) bool {
 		no := h.Rejection(release)
-		undecided := no != nil && !no.At.IsZero() && !no.Evidence.Isolated && (no.Tries > 1 || !t.works(release))
+		failedAmongOthers := no != nil && !no.At.IsZero() && !no.Evidence.Isolated
+		undecided := failedAmongOthers && (no.Tries > 1 || !t.works(release))
 		return !undecided && !t.suspected(release)
 	})
 	if len(suspects) < 2 || slices.ContainsFunc(suspects, func(release packages.Release) bool { return t.canary(release, false) != nil }) {
@@ -216,7 +218,8 @@ func (o *Task) Retries(h *state.Host) bool {
 
 // Extends reports whether a host has installed its whole order of a rollout, and the task has other updates. All may be nil.
 func (o *Task) Extends(r *rollout.Rollout, x *state.Install) bool {
-	if o == nil || r == nil || x == nil || x.Pick == "" || x.Lacks != "" {
+	installedAll := x != nil && x.Pick != "" && x.Lacks == ""
+	if o == nil || r == nil || !installedAll {
 		return false
 	}
 	installed := x.Pick.In(r.AllSets()).Releases()
@@ -226,12 +229,17 @@ func (o *Task) Extends(r *rollout.Rollout, x *state.Install) bool {
 // exposesFault returns a blocker if an order would restart the service that another rollout has left down on
 // one of the host's peers, with and without its updates. That rollout is held, because they may all have the fault.
 func (e *Terms) exposesFault(h *inventory.HostStatus, set *packages.Set) *Blocker {
+	if e.Rollout.Policy.Urgency == policy.Emergency {
+		return nil
+	}
 	for _, r := range e.stopped {
-		if r.Hold.Rule != gate.RuleDown || r.ID == e.Rollout.ID || e.Rollout.Policy.Urgency == policy.Emergency || !r.Policy.Select.Matches(h.Labels) {
+		leftHostDown := r.Hold.Rule == gate.RuleDown && r.ID != e.Rollout.ID
+		if !leftHostDown || !r.Policy.Select.Matches(h.Labels) {
 			continue
 		}
 		for _, f := range r.Findings {
-			if f.Evidence.Persisted && f.Peers == h.Peers && r.Broke(f.Host) && e.restartsUnit(h, set, f.Evidence.Symptom.Unit) {
+			peerStaysDown := f.Evidence.Persisted && f.Peers == h.Peers && r.Broke(f.Host)
+			if peerStaysDown && e.restartsUnit(h, set, f.Evidence.Symptom.Unit) {
 				b := Blocked(KindHold, "rollout "+r.ID+" continues", "may have the fault that rollout %s has exposed on %s", r.ID, e.v.Name(f.Host))
 				b.StoppedBy = r.ID
 				return b
@@ -251,7 +259,10 @@ func (e *Terms) restartsUnit(h *inventory.HostStatus, set *packages.Set, unit st
 		names[i] = p.Name
 	}
 	restarted := e.Rollout.Policy.Restarts.Forecast(h.Report.Services.List(), names).Restart
-	return unit == "" && len(restarted) > 0 || slices.Contains(restarted, unit)
+	if unit == "" {
+		return len(restarted) > 0
+	}
+	return slices.Contains(restarted, unit)
 }
 
 // dueBlocks returns the blocks that keep updates out of a new run of a policy. A block that the
@@ -299,9 +310,12 @@ func Lacks(l *packages.List, releases ...packages.Release) bool {
 		improves := func(release packages.Release) bool {
 			return release.Source() == u.Release().Source() && l.Format.Compare(installed, release.Version()) < 0
 		}
-		if u.Installed != "" && !u.Held && (slices.Contains(releases, u.Release()) || slices.ContainsFunc(releases, improves)) {
+		if upgradable(u) && (slices.Contains(releases, u.Release()) || slices.ContainsFunc(releases, improves)) {
 			return true
 		}
 	}
 	return false
 }
+
+// upgradable reports whether a pending update replaces an installed package that the host's administrator does not hold.
+func upgradable(u *packages.Update) bool { return u.Installed != "" && !u.Held }

@@ -39,7 +39,8 @@ func refuseVendor(v *inventory.Inventory, p *policy.Policy) (reason, hint string
 // VendorRevert returns how a host would revert a new level of its vendor.
 func VendorRevert(r *wire.Report) vendors.Revert {
 	way := r.Vendor.Value().Revert
-	if way == vendors.RevertLive || way == vendors.RevertReboot && r.Can(wire.ActionReboot) {
+	canReboot := way == vendors.RevertReboot && r.Can(wire.ActionReboot)
+	if way == vendors.RevertLive || canReboot {
 		return way
 	}
 	return vendors.RevertNever

@@ -23,7 +23,11 @@ func (s *State) blocksOfRevert(id string) (c Command) {
 		if !isUpdate {
 			release = bad.Update
 		}
-		return release == "" || !s.Updates.Of(release).Disputed() && !slices.Contains(s.rollouts[id].Withdrawn, release)
+		if release == "" {
+			return true
+		}
+		hasOwnReason := s.Updates.Of(release).Disputed() || slices.Contains(s.rollouts[id].Withdrawn, release)
+		return !hasOwnReason
 	}
 	for d, bad := range s.BadBundles {
 		if byRevert(string(d), bad) {

@@ -55,7 +55,11 @@ func (b Blocks) Binding(g peers.Group) Blocks {
 // counts returns the block of an update under one key, and whether there is one that counts.
 func (b Blocks) counts(release packages.Release, among map[string]Bad, key string) (Bad, bool) {
 	bad, blocked := among[key]
-	return bad, blocked && (b.ignores == nil || !b.ignores(release, bad))
+	return bad, blocked && !b.ignored(release, bad)
+}
+
+func (b Blocks) ignored(release packages.Release, bad Bad) bool {
+	return b.ignores != nil && b.ignores(release, bad)
 }
 
 // Blocks returns the updates that are blocked now.
@@ -79,7 +83,7 @@ func (s *State) Blocks() Blocks {
 // Of returns why a binary package of an update is blocked, and whether it is.
 func (b Blocks) Of(release packages.Release, p packages.Package) (Bad, bool) {
 	bad, blocked := b.releases[release]
-	if !blocked || b.ignores != nil && b.ignores(release, bad) {
+	if !blocked || b.ignored(release, bad) {
 		bad, blocked = b.binaries[p]
 	}
 	if !blocked && len(b.kernels) > 0 && packages.BringsKernel(p.Name) {
@@ -118,7 +122,8 @@ func (s *State) UpdateBlocked(release packages.Release) bool {
 func (s *State) replaceBlock(release packages.Release, bad Bad) {
 	old := s.BadTargets[UpdateKey(release)]
 	stricter := bad.Ruling == nil && bad.Shard == "" && old.Ruling != nil
-	if bad.rank() < old.rank() || bad.rank() == old.rank() && stricter {
+	rankHidesChange := bad.rank() == old.rank() && stricter
+	if bad.rank() < old.rank() || rankHidesChange {
 		s.noteSharedLift(release, bad.At)
 	}
 	s.BadTargets[UpdateKey(release)] = bad
@@ -128,8 +133,13 @@ func (s *State) replaceBlock(release packages.Release, bad Bad) {
 // overrides reports whether a new block takes the place of an old one: it names an update that was only
 // presumed, or needs no proof where the old one would end by itself or spares some hosts.
 func (b Bad) overrides(old Bad) bool {
+	if b.rank() > old.rank() {
+		return true
+	}
+	dropsNeedForProof := b.Ruling == nil && old.Ruling != nil
 	final := old.rank() == rankNamed && old.Ruling.BindsAll()
-	return b.rank() > old.rank() || b.Ruling == nil && old.Ruling != nil && (!b.Presumed || !final)
+	weakens := b.Presumed && final
+	return dropsNeedForProof && !weakens
 }
 
 // blockUpdates blocks updates. One that is blocked already keeps its first reason, unless the new one overrides that.
@@ -175,7 +185,9 @@ func (s *State) blockImages(r *rollout.Rollout, among []packages.Release, bad Ba
 	for i := range r.Sets {
 		for _, e := range r.Sets[i].Entries() {
 			name := packages.KernelIn(e.Package)
-			if old, blocked := s.BadTargets[kernelPrefix+name]; name != "" && (!blocked || old.Ruling != nil) && slices.Contains(among, e.Release) {
+			old, blocked := s.BadTargets[kernelPrefix+name]
+			blockedForGood := blocked && old.Ruling == nil
+			if name != "" && !blockedForGood && slices.Contains(among, e.Release) {
 				bad.Update = e.Release
 				s.BadTargets[kernelPrefix+name] = bad
 			}
@@ -251,7 +263,7 @@ func (s *State) applyWithdrawal(r *rollout.Rollout, c Command, bad Bad) {
 	r.Withdrawn = slices.Compact(slices.Sorted(slices.Values(slices.Concat(r.Withdrawn, c.Releases))))
 	conflicts := NewConflicts(s, r, c.Releases)
 	for id, h := range s.hosts {
-		if c := conflicts.Of(h); len(c.Releases) > 0 && c.Later == "" {
+		if conflicts.Of(h).CanUndo() {
 			s.orderUndo(r, id, false)
 		} else if x := h.InstallOf(r.ID); x != nil {
 			h.flagStranded(r, h.WithdrawnOf(r, x.Stranded), bad.At)

@@ -43,21 +43,33 @@ func (s *State) FirmwareBooted(class BootClass, name, running string) bool {
 	for i := len(s.firmware) - 1; i >= 0; i-- {
 		b := s.firmware[i]
 		b.Platform = b.Platform.Major() // earlier releases have stored the minor release
-		if b.BootClass == class &&
-			(b.Kernel.Release == name || b.Kernel.Named(name) && kernel.Flavour(b.Kernel.Release) == kernel.Flavour(running)) {
+		if b.BootClass == class && b.isKernel(name, running) {
 			return true
 		}
 	}
 	return false
 }
 
+// isKernel reports whether the boot was into the named kernel. A package version names one only together with a flavour.
+func (b FirmwareBoot) isKernel(name, running string) bool {
+	if b.Kernel.Release == name {
+		return true
+	}
+	return b.Kernel.Named(name) && kernel.Flavour(b.Kernel.Release) == kernel.Flavour(running)
+}
+
 // Shortcuts reports whether the order allows kexec and a soft reboot. A revert allows neither,
 // because it must not depend on the software that is being reverted.
 func (d *Act) Shortcuts(p *policy.Policy) (kexec, soft bool) {
-	if d == nil || d.WayBack || !d.Action.Boots() && d.Action != wire.ActionPackages {
+	if d == nil || d.WayBack {
 		return false, false
 	}
-	return p.Kexec && !d.Sample, p.SoftReboot && (d.Action == wire.ActionPackages || d.BootsSame() && p.Target.Action == policy.Reboot)
+	updates := d.Action == wire.ActionPackages
+	if !d.Action.Boots() && !updates {
+		return false, false
+	}
+	plainReboot := d.BootsSame() && p.Target.Action == policy.Reboot
+	return p.Kexec && !d.Sample, p.SoftReboot && (updates || plainReboot)
 }
 
 // Rebooted returns the way that a host took for this order, or the zero value.

@@ -29,7 +29,8 @@ type FailedChecks struct {
 
 // Repairable reports whether a rollout may try at once to repair the host with these checks. f may be nil.
 func (f *FailedChecks) Repairable(r *rollout.Rollout, id fleet.HostID) bool {
-	return f != nil && f.Rollout == r.ID && !f.Refused && r.Repair.Allows(id)
+	failedInRollout := f != nil && f.Rollout == r.ID
+	return failedInRollout && !f.Refused && r.Repair.Allows(id)
 }
 
 // CheckFailures has an entry for each policy that has set a host aside. It is replaced, never changed.
@@ -54,15 +55,24 @@ func (h *Host) addChecks(d *wire.Desired, r *rollout.Rollout) {
 	case d.Action != wire.ActionLive:
 		d.Checks, d.Reverting = r.Policy.Checks, h.Act.WayBack
 		d.Repairs = !d.Reverting && h.FailedChecks.Of(r.Policy).Repairable(r, d.Host)
-	case h.Act == nil && (h.Phase == rollout.Admitted || h.Phase == rollout.Applying || h.Phase.Exposed()):
+	case h.Act == nil && hasOrGetsPatch(h.Phase):
 		d.Checks = r.Policy.Checks
 	}
+}
+
+func hasOrGetsPatch(phase rollout.HostPhase) bool {
+	return phase == rollout.Admitted || phase == rollout.Applying || phase.Exposed()
 }
 
 // addWatchedChecks gives the undo that tests a failing check the checks of all rollouts that the host was watched for.
 // The check may be that of another policy, and an undo that does not run it would seem to have ended the symptom.
 func (s *State) addWatchedChecks(d *wire.Desired, h *Host) {
-	if h.Phase != rollout.Reverting || !h.Trouble.TestedIn(h.Rollout) || h.Trouble.Symptom.Code != verdict.PolicyCheck || h.Trouble.Test.ForOthers || h.Trouble.Final {
+	undoesAsTest := h.Phase == rollout.Reverting && h.Trouble.TestedIn(h.Rollout)
+	if !undoesAsTest {
+		return
+	}
+	reportsFailingCheck := h.Trouble.Symptom.Code == verdict.PolicyCheck && !h.Trouble.Test.ForOthers && !h.Trouble.Final
+	if !reportsFailingCheck {
 		return
 	}
 	for _, x := range slices.Backward(h.Installs) {
@@ -82,7 +92,8 @@ func (m *updateMove) noteChecks(id fleet.HostID, h *Host) {
 	f := FailedChecks{Key: m.r.Policy.ChecksKey(), Rollout: m.r.ID, Reason: m.Reason, At: m.at, Tries: 1}
 	m.noteRepair(id, last, &f)
 	h.FailedChecks = without(h.FailedChecks, func(old FailedChecks) bool {
-		return old.Key == f.Key || old.Retry.IsZero() && m.s.rollouts[old.Rollout] == nil
+		expired := old.Retry.IsZero() && m.s.rollouts[old.Rollout] == nil
+		return old.Key == f.Key || expired
 	})
 	if failed {
 		if last != nil {

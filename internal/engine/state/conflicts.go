@@ -45,7 +45,7 @@ func (c *Conflicts) releases(x Install) []packages.Release {
 // Able counts the hosts that have one of the updates, and can undo it.
 func (c *Conflicts) Able(hosts []fleet.HostID) (n int) {
 	for _, id := range hosts {
-		if x := c.Of(c.s.hosts[id]); len(x.Releases) > 0 && x.Later == "" {
+		if c.Of(c.s.hosts[id]).CanUndo() {
 			n++
 		}
 	}
@@ -63,7 +63,7 @@ func (c *Conflicts) Of(h *Host) (out Conflict) {
 	}
 	out.Releases = c.releases(h.Installs[at])
 	later := h.Installs[at+1:]
-	if h.Phase.Acting() && h.Rollout != c.r.ID && h.Act != nil && h.Act.Pick != "" {
+	if h.Rollout != c.r.ID && h.actsOnPick() {
 		later = append(slices.Clip(later), Install{Rollout: h.Rollout, Pick: h.Act.Pick})
 	}
 	for _, x := range slices.Backward(later) {
@@ -78,3 +78,9 @@ func (c *Conflicts) Of(h *Host) (out Conflict) {
 	}
 	return out
 }
+
+// actsOnPick reports whether the host is carrying out an order for some packages of a rollout.
+func (h *Host) actsOnPick() bool { return h.Phase.Acting() && h.Act != nil && h.Act.Pick != "" }
+
+// CanUndo reports whether the host has one of the updates, and no later rollout has replaced it.
+func (c Conflict) CanUndo() bool { return len(c.Releases) > 0 && c.Later == "" }

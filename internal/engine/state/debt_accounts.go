@@ -78,7 +78,9 @@ func (s *State) patchedBy(h *Host) *rollout.Rollout {
 		}
 	}
 	for _, id := range slices.Backward(s.RolloutIDs) { // a host remembers only its latest admissions
-		if r := s.rollouts[id]; r.Of == "" && (slices.Contains(r.Bundles, h.Live) || h.Debt.Vendor && r.Policy.Target.Action == policy.Vendor) {
+		r := s.rollouts[id]
+		causedVendorDebt := h.Debt.Vendor && r.Policy.Target.Action == policy.Vendor
+		if r.Of == "" && (slices.Contains(r.Bundles, h.Live) || causedVendorDebt) {
 			return r
 		}
 	}
@@ -181,13 +183,15 @@ func BootSum(boot string) uint32 {
 // RuleBoot is the rule by which a kernel that did not boot takes a live patch off.
 const RuleBoot = gate.RuleBootSample
 
-// markBoot remembers the bundles with which hosts did not survive the boot that they owed.
+// markBoot blocks a rollout's live patches if hosts did not survive the reboot that paid their debt.
 func (s *State) markBoot(r *rollout.Rollout, c Change, rec Record) {
 	parent := s.rollouts[r.Of]
-	if parent == nil || r.Policy.Target.Name != "" || c.Phase != rollout.PhaseReverting && c.By != RuleBoot || parent.Phase == rollout.PhaseReverting {
+	rebootsWithPatch := parent != nil && r.Policy.Target.Name == ""
+	bootFailed := c.Phase == rollout.PhaseReverting || c.By == RuleBoot
+	if !rebootsWithPatch || !bootFailed || parent.Phase == rollout.PhaseReverting {
 		return
 	}
-	if c.By == "" && rec.Version > 3 { // a person wants no reboots, which says nothing of the patch
+	if c.By == "" && rec.Version > 3 { // an operator who stops the reboots says nothing about the patch
 		return
 	}
 	s.block(r, c.Local, Bad{Rollout: r.ID, Reason: c.Reason, At: rec.At, NoBoot: true}, func(s *State, bad Bad) {

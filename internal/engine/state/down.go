@@ -14,7 +14,8 @@ func (s *State) noteDown(e UpdateEvent, at time.Time) error {
 	return s.with(e.Rollout, func(r *rollout.Rollout) error {
 		h := s.host(e.Host)
 		h.DownAt = h.Generation
-		if h.Act != nil && h.Act.WayBack && !failedWith(r, e.Host) && !slices.Contains(r.DownByRevert, e.Host) {
+		brokenByRevert := h.Act != nil && h.Act.WayBack && !failedWith(r, e.Host)
+		if brokenByRevert && !slices.Contains(r.DownByRevert, e.Host) {
 			r.DownByRevert = append(slices.Clip(r.DownByRevert), e.Host)
 		}
 		r.Down = append(slices.Clip(r.Down), gate.Failure{Host: e.Host, Reason: e.Reason})
@@ -27,5 +28,6 @@ func (s *State) noteDown(e UpdateEvent, at time.Time) error {
 // that is no reason to leave the change on other hosts.
 func failedWith(r *rollout.Rollout, id fleet.HostID) bool {
 	own := func(f gate.Failure) bool { return f.Host == id }
-	return r.Undoing[id] || r.CrashedHost(id) || slices.ContainsFunc(r.Unhealthy, own) || r.Broke(id)
+	failedChecks := r.Undoing[id] || slices.ContainsFunc(r.Unhealthy, own)
+	return failedChecks || r.CrashedHost(id) || r.Broke(id)
 }

@@ -10,7 +10,8 @@ func (s *State) RunsOf(r *rollout.Rollout, name string) bool {
 	if parent := s.rollouts[r.Of]; parent != nil {
 		r = parent
 	}
-	named := r.Policy.Name == name || r.Feed != nil && r.Feed.Policy == name
+	followsItsFeed := r.Feed != nil && r.Feed.Policy == name
+	named := r.Policy.Name == name || followsItsFeed
 	return named && (r.Origin == rollout.OriginPolicy || r.Origin == "")
 }
 

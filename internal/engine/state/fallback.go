@@ -35,7 +35,8 @@ func (s *State) applyFallback(f Fallback, r Record) error {
 func (s *State) Fallbacks(h *Host) []bundle.Digest {
 	all := append([]bundle.Digest{h.Prev}, h.Older...)
 	// Snapshots of earlier releases lack Older, but may name the rollout of the patch before.
-	if len(h.Older) == 0 && h.Prev != "" && h.Kept != nil && h.Before != nil {
+	mayLackOlder := len(h.Older) == 0 && h.Prev != ""
+	if mayLackOlder && h.Kept != nil && h.Before != nil {
 		if r := s.rollouts[h.Before.Rollout]; r.Phase == rollout.PhaseComplete {
 			all = append(all, r.Bundles...)
 		}
@@ -45,7 +46,9 @@ func (s *State) Fallbacks(h *Host) []bundle.Digest {
 
 // FallingBack reports whether a host may have read the order of a Fallback, and no rollout waits for the outcome.
 func (h *Host) FallingBack(r *wire.Report) bool {
-	return h.Live != "" && h.Live == h.Prev && r.Generation >= h.Generation && !h.Phase.Acting() && !h.RevertFailed()
+	ordered := h.Live != "" && h.Live == h.Prev
+	awaitedByRollout := h.Phase.Acting() || h.RevertFailed()
+	return ordered && r.Generation >= h.Generation && !awaitedByRollout
 }
 
 // keepFallback remembers the value that Prev had before an order to run live.
@@ -58,7 +61,8 @@ func (h *Host) keepFallback(was, live bundle.Digest) {
 	if h.Prev != live && h.Prev != "" {
 		room--
 	}
-	if was != "" && was != h.Prev && was != live && !slices.Contains(h.Older, was) {
+	remembered := was == h.Prev || was == live || slices.Contains(h.Older, was)
+	if was != "" && !remembered {
 		h.Older = append([]bundle.Digest{was}, h.Older...)
 	}
 	h.Older = h.Older[:min(len(h.Older), room)]

@@ -51,7 +51,11 @@ func (s *State) LeaseOf(h *Host, now time.Time) Lease {
 // CutSoak returns the package rollout whose soak the host's live patch has cut short, or nil.
 // The agent goes on checking that update.
 func (s *State) CutSoak(h *Host) *rollout.Rollout {
-	if h == nil || h.Act != nil || len(h.Installs) == 0 || len(h.Earlier) == 0 {
+	if h == nil || h.Act != nil {
+		return nil
+	}
+	updatedBefore := len(h.Installs) > 0 && len(h.Earlier) > 0
+	if !updatedBefore {
 		return nil
 	}
 	p := h.Earlier[len(h.Earlier)-1].place()
@@ -69,7 +73,8 @@ func (s *State) InterruptedSoak(h *Host, now time.Time) Lease {
 	}
 	for p := range h.Places() {
 		r := s.rollouts[p.Rollout]
-		if p.Leased || p.Phase != rollout.Soaking || r == nil || r.Phase.Ending() || r.Over(p.Wave) {
+		leftWhileSoaking := !p.Leased && p.Phase == rollout.Soaking
+		if !leftWhileSoaking || !waveGoesOn(r, p.Wave) {
 			continue
 		}
 		if until := p.Since.Add(r.Policy.Waves[p.Wave].Soak); now.Before(until) {
@@ -77,6 +82,11 @@ func (s *State) InterruptedSoak(h *Host, now time.Time) Lease {
 		}
 	}
 	return Lease{}
+}
+
+// waveGoesOn reports whether a wave still waits for its hosts' soaks. r may be nil.
+func waveGoesOn(r *rollout.Rollout, wave int) bool {
+	return r != nil && !r.Phase.Ending() && !r.Over(wave)
 }
 
 // WentBack reports whether the host's last order was reverted, or failed in a rollout that has ended.

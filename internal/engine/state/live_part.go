@@ -17,16 +17,21 @@ type CarriedPatch struct {
 	Applied time.Time `json:"applied"`
 }
 
-// carry notes, before another rollout takes a host, whose live patch it has.
+// carry keeps a host in the exposure of its live patch's rollout when another rollout admits it.
 func (s *State) carry(h *Host, by *rollout.Rollout) {
 	r := s.rollouts[h.Rollout]
-	if r != nil && r != by && h.Phase.Exposed() && slices.Contains(r.Bundles, h.Live) {
+	if r != by && h.runsPatchOf(r) {
 		h.Kept = &CarriedPatch{r.ID, h.Applied}
 	}
 }
 
-// dropCarriedPatch takes a host out of the exposure of the rollout whose live patch it kept,
-// unless it has that still, or back: then it has had it since it got it first.
+// runsPatchOf reports whether the host has loaded the live patch of r, which gave its last order. r may be nil.
+func (h *Host) runsPatchOf(r *rollout.Rollout) bool {
+	return r != nil && h.Phase.Exposed() && slices.Contains(r.Bundles, h.Live)
+}
+
+// dropCarriedPatch takes a host out of the exposure of the rollout whose live patch it carried, unless it still
+// runs that patch. A host that has returned to an earlier patch counts for it again, from when it first got it.
 func (s *State) dropCarriedPatch(h *Host, still bool, version int) {
 	has := func(k *CarriedPatch) bool { return still && slices.Contains(s.rollouts[k.Rollout].Bundles, h.Live) }
 	if h.Kept != nil && !has(h.Kept) {
@@ -38,7 +43,8 @@ func (s *State) dropCarriedPatch(h *Host, still bool, version int) {
 		}
 		h.Kept = nil
 	}
-	if h.Kept == nil && h.Before != nil && h.Before.Rollout != h.Rollout && has(h.Before) {
+	returnedToEarlier := h.Before != nil && h.Before.Rollout != h.Rollout && has(h.Before)
+	if h.Kept == nil && returnedToEarlier {
 		s.rollouts[h.Before.Rollout].Exposure.Return(1, h.Before.Applied)
 		h.Kept, h.Before = h.Before, nil
 	}
@@ -96,17 +102,16 @@ func (h *Host) LostPatch(r wire.Report) string {
 	return ""
 }
 
-// Brought says that a host has its live patch from r, or from nobody who still
-// stands for it: what another rollout brought is not r's to take off.
+// Brought reports whether r may unload the host's live patch: r has loaded it, or no rollout that is in force has.
 func (s *State) Brought(r *rollout.Rollout, h *Host) bool {
 	by := s.PatchedBy(h, h.Live)
-	return by == nil || by == r || by.Phase.Over() || by.Phase == rollout.PhaseReverting
+	return by == nil || by == r || by.Phase.Ending()
 }
 
 // onTrial reports whether the host's last order gave it a live patch in a wave that has not ended.
 func (s *State) onTrial(h *Host) bool {
 	r := s.rollouts[h.Rollout]
-	return r != nil && h.Phase.Exposed() && slices.Contains(r.Bundles, h.Live) && !r.Over(h.Wave)
+	return h.runsPatchOf(r) && !r.Over(h.Wave)
 }
 
 // noteUnloaded counts a host as reverted in the reverting rollout whose live patch it is told to unload.
@@ -114,7 +119,8 @@ func (s *State) onTrial(h *Host) bool {
 func (s *State) noteUnloaded(h *Host, rec Record) {
 	owner := s.liveOwner(h).Rollout
 	r, i := s.rollouts[owner], h.earlier(owner)
-	if rec.Version < partsVersion || r == nil || i < 0 || r.Phase != rollout.PhaseReverting {
+	ownerReverts := r != nil && r.Phase == rollout.PhaseReverting
+	if rec.Version < partsVersion || !ownerReverts || i < 0 {
 		return
 	}
 	h.Earlier = slices.Clone(h.Earlier)

@@ -17,7 +17,10 @@ type Withdrawal struct {
 // Withdraws reports whether an operator has reverted an update of a rollout by name, everywhere or on
 // this host. The host may be nil.
 func (h *Host) Withdraws(r *rollout.Rollout, release packages.Release) bool {
-	return slices.Contains(r.Withdrawn, release) || h != nil && slices.Contains(h.Withdrawn, Withdrawal{r.ID, release})
+	if slices.Contains(r.Withdrawn, release) {
+		return true
+	}
+	return h != nil && slices.Contains(h.Withdrawn, Withdrawal{r.ID, release})
 }
 
 // WithdrawnOf returns the updates of a pick that an operator has reverted by name, everywhere or on this host.
@@ -51,7 +54,7 @@ func (s *State) applyLocalWithdrawal(r *rollout.Rollout, c Command, bad Bad) err
 				h.Withdrawn = append(slices.Clip(h.Withdrawn), Withdrawal{r.ID, release})
 			}
 		}
-		if x := conflicts.Of(h); len(x.Releases) > 0 && x.Later == "" {
+		if conflicts.Of(h).CanUndo() {
 			s.orderUndo(r, id, false)
 		}
 	}

@@ -294,9 +294,10 @@ func (m *updateMove) apply(id fleet.HostID, h *Host, act *Act) {
 	m.noteChecks(id, h)
 	act = cmp.Or(act, livePatch)
 	m.followRevert(id, act)
-	if m.Broke || m.Code == reason.RevertFailed || m.To == rollout.Failed && act.WayBack && !m.Gone {
+	failedOnWayBack := m.To == rollout.Failed && act.WayBack && !m.Gone
+	if m.Broke || m.Code == reason.RevertFailed || failedOnWayBack {
 		m.noteFailedRevert(h, act)
-	} else if f := h.FailedRevert; f != nil && m.To == rollout.Soaking && f.Action == act.Action && len(f.Sources) == 0 {
+	} else if m.To == rollout.Soaking && h.FailedRevert.endsWith(act) {
 		h.FailedRevert = nil
 	}
 	if act.Action != wire.ActionPackages {
@@ -323,6 +324,11 @@ func (m *updateMove) apply(id fleet.HostID, h *Host, act *Act) {
 	}
 }
 
+// endsWith reports whether a finished order has replaced the change that the host could not revert.
+// Package updates end source by source instead, in repairRevert. f may be nil.
+func (f *FailedRevert) endsWith(act *Act) bool {
+	return f != nil && f.Action == act.Action && len(f.Sources) == 0
+}
 func (m *updateMove) noteFailedRevert(h *Host, act *Act) {
 	pick := act.Pick
 	if x := h.InstallOf(m.r.ID); x != nil {
@@ -354,7 +360,7 @@ func (m *updateMove) undone(id fleet.HostID, h *Host) {
 	dropUndo(m.r, id) // an operator may have named updates during the undo
 	switch {
 	case x == nil:
-	case m.To == rollout.Failed || m.Code == reason.RevertFailed:
+	case m.revertFailed():
 		m.endTrial(id, nil)
 		m.noteUndone(h, *x, nil)
 		h.setInstall(Install{Rollout: x.Rollout, Set: x.Set, Lacks: reason.RevertFailed})

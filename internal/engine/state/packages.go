@@ -54,7 +54,8 @@ func (s *State) BlockedSets() (all []Bad) {
 func (s *State) PackageSet(id fleet.HostID) *packages.Set {
 	h := cmp.Or(s.hosts[id], &Host{})
 	r := s.rollouts[h.Rollout]
-	if r == nil || h.Act == nil || h.Act.CalledOff || h.Act.WayBack || !h.Phase.Acting() {
+	installs := h.Act != nil && !h.Act.CalledOff && !h.Act.WayBack
+	if r == nil || !installs || !h.Phase.Acting() {
 		return nil
 	}
 	if h.Act.Pick != "" {

@@ -138,8 +138,11 @@ func (s *State) NewerOwner(h *Host, part Part, r *rollout.Rollout) *rollout.Roll
 // A live patch does not, because it may have no bundle for a host's kernel.
 func standsFor(r *rollout.Rollout) bool {
 	t := r.Policy.Target
-	return t.Disrupts() && t.Lasts() && !r.PaysDebt() && PartOf(t) != Part{}
+	return choosesPart(t) && t.Lasts() && !r.PaysDebt()
 }
+
+// choosesPart reports whether a target sets the version of a part other than the live patch.
+func choosesPart(t policy.Target) bool { return t.Disrupts() && PartOf(t) != Part{} }
 
 // NewerTargets returns the later, complete rollouts that have chosen the part of r for all hosts that they select.
 func (s *State) NewerTargets(r *rollout.Rollout) (newer []*rollout.Rollout) {
@@ -171,10 +174,12 @@ func (s *State) Stands(h *Host, p Place, report *wire.Report) bool {
 	case r == nil || s.Replaced(h, p):
 		return false
 	case p.Act != nil && p.Act.BootsInto(): // a host may stay on a kernel with which it failed
-		return !p.Act.WayBack && report.Kernel.Named(p.Act.Name) && (p.Phase.Exposed() || p.Phase == rollout.Failed)
+		mayHaveBooted := p.Phase.Exposed() || p.Phase == rollout.Failed
+		return !p.Act.WayBack && mayHaveBooted && report.Kernel.Named(p.Act.Name)
 	case r.Policy.Target.Action == policy.Vendor:
 		level, vendor := r.Kernels[report.Kernel.Release], report.Vendor.Value()
-		return p.Phase.Exposed() && level != "" && (vendor.Level == level || vendor.Error != "")
+		mayRunLevel := vendor.Level == level || vendor.Error != ""
+		return p.Phase.Exposed() && level != "" && mayRunLevel
 	}
 	if last := h.LastOrder(p.Act.Part()); last != nil && last.Name != p.Act.Name { // a later change was reverted to another version
 		return false
@@ -193,7 +198,9 @@ func (s *State) Newer(a, b *rollout.Rollout) bool {
 func (s *State) seedParts() {
 	orders := map[string]*Act{}
 	for id, r := range s.rollouts {
-		if t := r.Policy.Target; t.Disrupts() && !t.Freezes() && !t.PerHost() && PartOf(t) != (Part{}) {
+		t := r.Policy.Target
+		sameForAllHosts := !t.Freezes() && !t.PerHost()
+		if choosesPart(t) && sameForAllHosts {
 			orders[id] = &Act{Action: t.Kind().Action, Name: t.Name, Was: t.From}
 		}
 	}

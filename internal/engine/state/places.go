@@ -99,11 +99,13 @@ func (s *State) Taken(h *Host, r *rollout.Rollout) bool {
 	if p.Phase == rollout.Failed && !p.Leased && h.Acquits(r) {
 		return false
 	}
-	if r.Policy.Target.Action == policy.Vendor && !p.Leased && p.Phase.Exposed() && !h.Phase.Acting() {
+	movedOn := !p.Leased && p.Phase.Exposed() && !h.Phase.Acting() // it got the change, and has finished a later order
+	if movedOn && r.Policy.Target.Action == policy.Vendor {
 		reverted := h.latest(KernelPart, func(k Place) bool { return k.Phase == rollout.Reverted })
 		return !reverted.Since.After(p.Since) // it is back on the kernel that the level is for
 	}
-	if p.Leased || !p.Phase.Exposed() || r.Policy.Target.Disrupts() || p.Act != nil || h.Phase.Acting() {
+	livePatched := !r.Policy.Target.Disrupts() && p.Act == nil
+	if !movedOn || !livePatched {
 		return p.Admitted()
 	}
 	return !s.Replaced(h, p) && !s.WentBack(h)

@@ -42,7 +42,9 @@ const (
 func (s *State) noteProven(r *rollout.Rollout, on packages.Platform, passed func(packages.Release) bool, at time.Time) {
 	undone := s.undoneUpdates(r)
 	entries := slices.DeleteFunc(packages.CatalogOf(r.AllSets(), on).Entries, func(e packages.Entry) bool {
-		return slices.Contains(r.Withdrawn, e.Release) || slices.Contains(undone, e.Release) || !e.Dependency && !passed(e.Release)
+		takenBack := slices.Contains(r.Withdrawn, e.Release) || slices.Contains(undone, e.Release)
+		untested := !e.Dependency && !passed(e.Release)
+		return takenBack || untested
 	})
 	set := packages.SetOf(on, entries)
 	if len(set.Packages) == 0 {
@@ -158,8 +160,10 @@ func (s *State) undoneUpdates(r *rollout.Rollout) (out []packages.Release) {
 
 // KnowsSource reports whether the value of packages.from names anything, now or in the past.
 func (s *State) KnowsSource(from string) bool {
-	return s.Standing[from] != nil || s.rollouts[from] != nil ||
-		slices.ContainsFunc(s.Rollouts(), func(r *rollout.Rollout) bool { return r.ProvesFor() == from }) ||
+	if s.Standing[from] != nil || s.rollouts[from] != nil {
+		return true
+	}
+	return slices.ContainsFunc(s.Rollouts(), func(r *rollout.Rollout) bool { return r.ProvesFor() == from }) ||
 		slices.ContainsFunc(s.provenSets, func(p ProvenSet) bool { return p.Policy == from || p.Rollout == from })
 }
 
@@ -217,10 +221,13 @@ type ProvenPackage struct {
 // By returns the proofs of the policy or rollout that packages.from names.
 func (all ProvenSets) By(from string) *Proofs {
 	out := &Proofs{map[provenSource][]ProvenPackage{}, map[packages.Release]bool{}}
-	byID := IsID(from) && !all.names[from]
+	wanted := func(p *ProvenSet) bool { return all.belongs(p, from) }
+	if IsID(from) && !all.names[from] {
+		wanted = func(p *ProvenSet) bool { return p.Rollout == from }
+	}
 	for i := range all.sets {
 		p := &all.sets[i]
-		if byID && p.Rollout != from || !byID && !all.belongs(p, from) {
+		if !wanted(p) {
 			continue
 		}
 		for _, e := range p.Set.Entries() {

@@ -58,7 +58,8 @@ func (s *State) addRefresh(r ListRefresh) error {
 	}
 	kept := slices.DeleteFunc(slices.Clone(s.refreshes), func(old StoredRefresh) bool {
 		age := r.At().Sub(old.At())
-		return age > refreshKept || old.Select == r.Select && age > old.Spread
+		superseded := old.Select == r.Select && age > old.Spread
+		return age > refreshKept || superseded
 	})
 	kept = append(kept, StoredRefresh{r, hosts})
 	s.refreshes = kept[max(0, len(kept)-maxRefreshes):]

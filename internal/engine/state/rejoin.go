@@ -16,7 +16,8 @@ func (s *State) rejoin(r *rollout.Rollout, id fleet.HostID, rec Record) error {
 		return fmt.Errorf("host %s has not left rollout %s: %w", id, r.ID, rollout.ErrIllegal)
 	}
 	h.Departed = nil
-	if h.In(r.ID).Admitted() || len(h.Installs) > 0 && s.Newer(s.rollouts[h.Installs[len(h.Installs)-1].Rollout], r) {
+	updatedSince := len(h.Installs) > 0 && s.Newer(s.rollouts[h.Installs[len(h.Installs)-1].Rollout], r)
+	if h.In(r.ID).Admitted() || updatedSince {
 		return nil
 	}
 	r.Advance(rec.At)
@@ -34,7 +35,9 @@ func (s *State) rejoin(r *rollout.Rollout, id fleet.HostID, rec Record) error {
 			s.withdrawProven(r, release, bad.Ruling, rec.At)
 		}
 	}
-	if whole := r.Phase == rollout.PhaseReverted; whole || !Undone(r) && len(h.WithdrawnOf(r, x.Pick)) > 0 {
+	whole := r.Phase == rollout.PhaseReverted
+	hasWithdrawn := !Undone(r) && len(h.WithdrawnOf(r, x.Pick)) > 0
+	if whole || hasWithdrawn {
 		s.orderUndo(r, id, whole)
 	}
 	s.invalidatePlans()

@@ -41,7 +41,8 @@ func (s *State) UnprovenBlocks() (events []UpdateEvent) {
 // released records tell the gate's blocks from an operator's only by their text.
 func (s *State) unproven(release packages.Release, bad Bad) (e verdict.Evidence, unproven bool) {
 	r, t := s.rollouts[bad.Rollout], s.Updates.Of(release)
-	byOperator := strings.HasPrefix(bad.Reason, "by ") || r != nil && (slices.Contains(r.Withdrawn, release) || r.StoredCode == rollout.CodeOperator)
+	revertedByOperator := r != nil && (slices.Contains(r.Withdrawn, release) || r.StoredCode == rollout.CodeOperator)
+	byOperator := revertedByOperator || strings.HasPrefix(bad.Reason, "by ")
 	if byOperator || s.bringsBlockedKernel(release) {
 		return e, false
 	}

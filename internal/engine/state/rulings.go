@@ -16,7 +16,8 @@ import (
 
 // DueIn reports whether a rollout may try a blocked update on one host. A limited key's hosts clear no suspicion of the fleet.
 func (b Bad) DueIn(r *rollout.Rollout) bool {
-	return b.Ruling.Retries() && (!r.Limited || b.Hosts != "") && r.IsNextRun(b.Rollout, b.At, b.Ruling.Tries+1)
+	mayClear := !r.Limited || b.Hosts != ""
+	return mayClear && b.Ruling.Retries() && r.IsNextRun(b.Rollout, b.At, b.Ruling.Tries+1)
 }
 
 // Why returns the reason of a block with its verdict, if it has one.
@@ -79,23 +80,32 @@ func (s *State) noteWitness(r *rollout.Rollout, release packages.Release, f roll
 }
 
 // queueRuling has the next record block an update, or revise its block, if the evidence calls for that.
+// Evidence that is too weak for a block of the whole fleet may still block it on the rollout's own hosts.
 func (s *State) queueRuling(r *rollout.Rollout, release packages.Release, local bool) {
 	s.invalidatePlans()
 	t, c := s.Updates.Of(release), Confirmed{Release: release, Rollout: r.ID}
 	old, blocked := s.blockIn(r, false, release)
-	if blocked && old.Ruling == nil {
+	if blocked && old.Ruling == nil { // it needs no proof, so no evidence changes it
 		return
 	}
-	if local || !blocked && !t.Confirmed() {
-		bindsAlready := blocked && old.Ruling.BindsAll() && !old.DueIn(r)
+	concernsFleet := !local && (blocked || t.Confirmed())
+	if !concernsFleet {
+		boundByFleet := blocked && old.Ruling.BindsAll() && !old.DueIn(r)
 		c.Local = true
 		old, blocked = s.ownBlock(r, release)
-		if bindsAlready || blocked && old.Ruling == nil || !blocked && !t.Own(r).Confirmed() {
+		needsOwnRuling := old.Ruling != nil
+		if !blocked {
+			needsOwnRuling = t.Own(r).Confirmed()
+		}
+		if boundByFleet || !needsOwnRuling {
 			return
 		}
 	}
 	_, ruling := s.RulingOn(c)
-	queued := slices.ContainsFunc(s.Confirmed, func(o Confirmed) bool { return o == c || o.Release == release && !o.Local })
+	queued := slices.ContainsFunc(s.Confirmed, func(o Confirmed) bool {
+		coversFleet := o.Release == release && !o.Local
+		return o == c || coversFleet
+	})
 	if !queued && !ruling.Same(old.Ruling) {
 		s.Confirmed = append(s.Confirmed, c)
 	}
@@ -166,7 +176,8 @@ func (s *State) followRuling(r *rollout.Rollout, release packages.Release, rulin
 		return
 	}
 	for _, x := range s.Rollouts() {
-		if len(x.Sets) > 0 && (x == r || !local) && x.Phase != rollout.PhaseReverting && x.Phase != rollout.PhaseReverted {
+		bound := x == r || !local
+		if bound && len(x.Sets) > 0 && !Undone(x) {
 			s.withdrawProven(x, release, ruling, at)
 		}
 	}
@@ -183,12 +194,13 @@ func (s *State) withdrawProven(r *rollout.Rollout, release packages.Release, rul
 	conflicts, begun := NewConflicts(s, r, []packages.Release{release}), false
 	for id, h := range s.hosts {
 		place, x := h.In(r.ID), h.InstallOf(r.ID)
-		installing := place.Leased && place.Phase.Acting() && h.Act != nil && h.Act.Pick != "" && !h.Act.WayBack
+		installing := place.Leased && h.actsOnPick() && !h.Act.WayBack
+		watched := place.Phase.Exposed() && at.Before(place.Since.Add(r.Watch()))
 		var group peers.Group
-		switch c := conflicts.Of(h); {
+		switch {
 		case installing && slices.Contains(h.Act.Pick.In(r.AllSets()).Releases(), release):
 			group = h.Act.Peers
-		case len(c.Releases) > 0 && c.Later == "" && place.Phase.Exposed() && at.Before(place.Since.Add(r.Watch())):
+		case watched && conflicts.Of(h).CanUndo():
 			group = x.Peers
 		default:
 			continue
@@ -214,8 +226,9 @@ func (s *State) suspendReverted(r *rollout.Rollout, c Change, at time.Time) {
 	rulings := map[packages.Release]*verdict.Ruling{}
 	for _, release := range r.UsedReleases() {
 		old, ruled := s.Ruled(r, release)
+		stillBlocked := ruled && !old.DueIn(r)
 		untried := old.DueIn(r) && !slices.Contains(r.Retry.Tried, release)
-		if ruled && !old.DueIn(r) || untried || s.final(r, release, at) {
+		if stillBlocked || untried || s.final(r, release, at) {
 			continue
 		}
 		t, ruling := s.RulingOn(Confirmed{release, r.ID, c.Local})
@@ -327,7 +340,9 @@ func (s *State) noteRecurrence(r *rollout.Rollout, h *Host, f rollout.Finding) {
 	for i := range h.Rejected {
 		x := &h.Rejected[i]
 		t := s.Updates.Of(x.Release)
-		if x.Rollout != r.ID || t == nil || hasSource(f.Releases, x.Release.Source()) || x.Evidence.Symptom != f.Evidence.Symptom || f.Evidence.Symptom.Code == "" {
+		sameSymptom := f.Evidence.Symptom.Code != "" && x.Evidence.Symptom == f.Evidence.Symptom
+		recurredWithoutIt := sameSymptom && !hasSource(f.Releases, x.Release.Source())
+		if x.Rollout != r.ID || t == nil || !recurredWithoutIt {
 			continue
 		}
 		for _, w := range []*Witness{t.witness(f.Host), t.Own(r).witness(f.Host)} {

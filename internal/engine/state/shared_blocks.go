@@ -45,7 +45,8 @@ func (s *State) BlockOf(release packages.Release) (BlockRank, Bad) {
 
 // rank returns the rank of a block, apart from its lifts. One that a later run may end counts as presumed.
 func (b Bad) rank() BlockRank {
-	if b.Presumed || b.Ruling != nil && (b.Ruling.Lone || b.Ruling.Evidence.Verdict() != verdict.AtFault) {
+	awaitsProof := b.Ruling != nil && (b.Ruling.Lone || b.Ruling.Evidence.Verdict() != verdict.AtFault)
+	if b.Presumed || awaitsProof {
 		return rankPresumed
 	}
 	return rankNamed

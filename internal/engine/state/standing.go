@@ -61,6 +61,15 @@ type PolicyOutcome struct {
 	Queued bool `json:"queued,omitempty"`
 }
 
+// continuedBy reports whether a change prolongs the same wait, so that the wait keeps its start.
+// A queued run begins a new wait when it queues for something else.
+func (o PolicyOutcome) continuedBy(c PolicyChange) bool {
+	if o.Kind != Blocked || o.Queued != c.Queued {
+		return false
+	}
+	return !c.Queued || o.Code == c.Code
+}
+
 // Kind says what a change does.
 type Kind string
 
@@ -97,7 +106,11 @@ const (
 
 // ByScheduler reports whether the kind is an outcome, or a step before a run that is audited.
 func (k Kind) ByScheduler() bool {
-	return k == Started || k == Idle || k == Blocked || k == Stuck || k == Announced || k == Refreshing
+	switch k {
+	case Started, Idle, Blocked, Stuck, Announced, Refreshing:
+		return true
+	}
+	return false
 }
 
 // PolicyChange is one change of one policy.
@@ -201,7 +214,7 @@ func (all Policies) Change(c PolicyChange, who Actor, rollout string) error {
 	case Idle:
 		p.Requested, p.Handled, p.Outcome = false, c.At, outcome
 	case Blocked, Stuck:
-		if was := p.Outcome; was.Kind == Blocked && was.Queued == c.Queued && (!c.Queued || was.Code == c.Code) {
+		if p.Outcome.continuedBy(c) {
 			outcome.At = p.Outcome.At
 		}
 		if p.Outcome = outcome; c.Kind == Stuck && !c.Due {

@@ -9,7 +9,8 @@ import (
 // A host that waited for an obstacle could otherwise never start, and so never end that hold.
 // If another host is in the middle of the change, the change may be the cause, and nobody starts.
 func mayEndStuckHold(r *rollout.Rollout, h *Host) bool {
-	if r == nil || r.Phase == rollout.PhasePaused || r.Hold.Rule != gate.RuleStuck || !h.Phase.Acting() {
+	heldForStuckHosts := r != nil && r.Phase != rollout.PhasePaused && r.Hold.Rule == gate.RuleStuck
+	if !heldForStuckHosts || !h.Phase.Acting() {
 		return false
 	}
 	others := 0

@@ -23,7 +23,8 @@ func (s *State) RecurringPolicies() (out []*policy.Policy) {
 			p, _ = policy.ReadStored(stored.Text) // the scheduler reports an unreadable policy
 		}
 		parsed[stored.Text] = p
-		if p != nil && p.Name == name && stored.Suspended == "" && !p.Schedule.Once() {
+		readable := p != nil && p.Name == name
+		if readable && stored.Suspended == "" && !p.Schedule.Once() {
 			out = append(out, p)
 		}
 	}

@@ -140,7 +140,11 @@ func (t *TrackRecord) Disputed() bool {
 
 // Confirmed reports whether a second host has failed with a disputed update, in the fleet or in one peer group. It then needs a ruling.
 func (t *TrackRecord) Confirmed() bool {
-	return t != nil && (t.Disputed() && t.Claims >= gate.RevertHosts || slices.ContainsFunc(t.Groups, GroupRecord.confirmed))
+	if t == nil {
+		return false
+	}
+	inFleet := t.Disputed() && t.Claims >= gate.RevertHosts
+	return inFleet || slices.ContainsFunc(t.Groups, GroupRecord.confirmed)
 }
 
 // Outweighed reports whether at least as many hosts have failed with the update as run it well.
@@ -158,7 +162,10 @@ func (t *TrackRecord) Final(r *rollout.Rollout, on packages.Platform, now time.T
 // NeedsCanary reports whether a rollout may give the update to only one host at a time.
 func (t *TrackRecord) NeedsCanary(r *rollout.Rollout, on packages.Platform) bool {
 	p := t.pass(r, on)
-	return p == nil || t.For(r).Disputed() && p.Complete.IsZero()
+	if p == nil {
+		return true
+	}
+	return p.Complete.IsZero() && t.For(r).Disputed()
 }
 
 // Passed reports whether a canary of a rollout's policy has passed with the update.
@@ -174,7 +181,9 @@ func (t *TrackRecord) DisputedIn(r *rollout.Rollout, on packages.Platform, g pee
 	record := t.For(r)
 	own := record.Group(g)
 	works := own.Passed && !own.Young && own.Claims == 0
-	return own.disputed() || t.Own(r).Group(g).disputed() || record.Disputed() && !works
+	failedInGroup := own.disputed() || t.Own(r).Group(g).disputed()
+	mayFailLikeOthers := record.Disputed() && !works
+	return failedInGroup || mayFailLikeOthers
 }
 
 // AwaitsGroup reports whether a peer group lacks a canary of its own for an update that is not proven yet.
@@ -193,7 +202,8 @@ func (s *State) CanaryFor(r *rollout.Rollout, on packages.Platform, release pack
 	for _, id := range s.RolloutIDs {
 		other := s.rollouts[id]
 		slower := other.Policy.Haste() < r.Policy.Haste()
-		if c := other.CanaryAmong(on, release, group); c != nil && s.Permits(id) && !other.Limited && !slower {
+		worthWaiting := s.Permits(id) && !other.Limited && !slower
+		if c := other.CanaryAmong(on, release, group); c != nil && worthWaiting {
 			return c
 		}
 	}

@@ -5,7 +5,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/afloat-project/afloat/internal/base/reason"
 	"github.com/afloat-project/afloat/internal/engine/rollout"
 	"github.com/afloat-project/afloat/internal/model/fleet"
 	"github.com/afloat-project/afloat/internal/model/packages"
@@ -49,6 +48,12 @@ type UndoTest struct {
 	Partial bool `json:"partial,omitempty"`
 }
 
+// awaits reports whether an order is the undo that the test still waits for. An undo of named updates is that only for a partial test.
+func (t UndoTest) awaits(act *Act) bool {
+	undoesSuspects := act.WayBack && (act.Packages.Only == "" || t.Partial)
+	return undoesSuspects && t.Ended.IsZero()
+}
+
 // Accuses reports whether updates of a rollout may have caused the trouble, which may be nil.
 func (x *Trouble) Accuses(rolloutID string) bool {
 	return x != nil && x.Rollout == rolloutID && x.Suspects != ""
@@ -62,7 +67,8 @@ func (x *Trouble) TestedIn(rolloutID string) bool { return x.Tested() && x.Rollo
 
 // Precedes reports whether an undo in another rollout has yet to test the trouble, which may be nil. A rollout's own revert would fail on that symptom.
 func (x *Trouble) Precedes(rolloutID string) bool {
-	return x.Tested() && x.Rollout != rolloutID && x.Test.Ended.IsZero() && !x.Test.ForOthers
+	testPending := x.Tested() && x.Test.Ended.IsZero()
+	return testPending && x.Rollout != rolloutID && !x.Test.ForOthers
 }
 
 // Releases returns the suspected updates.
@@ -205,9 +211,10 @@ func (m *updateMove) followTest(id fleet.HostID, h *Host, act *Act) {
 			m.r.Canaries = append(m.r.Canaries, c)
 			m.s.invalidatePlans()
 		}
-	} else if !m.To.Acting() && act.WayBack && (act.Packages.Only == "" || h.Trouble.Test.Partial) && h.Trouble.Test.Ended.IsZero() {
+	} else if !m.To.Acting() && h.Trouble.Test.awaits(act) {
 		x := *h.Trouble
-		undone := m.To != rollout.Failed && m.Code != reason.RevertFailed && (m.Outcome == nil || len(m.Outcome.Stays) == 0)
+		keptSome := m.Outcome != nil && len(m.Outcome.Stays) > 0
+		undone := !m.revertFailed() && !keptSome
 		x.Test.Ended, x.Test.Evidence.Persisted = m.at, m.Persisted
 		if undone && !m.Persisted {
 			x.Test.Evidence.Cures = 1

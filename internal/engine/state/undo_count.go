@@ -13,11 +13,19 @@ func (m *updateMove) endUndo(id fleet.HostID, h *Host) {
 	m.undone(id, h)
 	_, again := m.r.Undoing[id]
 	stays := m.Outcome != nil && count.Concerns(m.Outcome.Stays)
-	switch {
-	case !named || again && !m.Broke || m.Gone:
-	case stays || m.Broke || m.To == rollout.Failed || m.Code == reason.RevertFailed:
+	failed := stays || m.Broke || m.revertFailed()
+	goesOn := again && !m.Broke // a further undo is queued, and counts when it ends
+	if !named || goesOn || m.Gone {
+		return
+	}
+	if failed {
 		count.Failed++
-	default:
+	} else {
 		count.Done++
 	}
+}
+
+// revertFailed reports whether the undo that the move ends has failed.
+func (m *updateMove) revertFailed() bool {
+	return m.To == rollout.Failed || m.Code == reason.RevertFailed
 }

@@ -38,11 +38,13 @@ func RolloutOfNonce(nonce string) string {
 	return id
 }
 
-// NoWayBack says that the host has acted and there is no way back from that: a
-// restart, or a module of which the policy does not say what came before it. A
-// boot of the same kernel is different: its live patch can be taken off.
+// NoWayBack reports whether the host has made a change that cannot be reverted: a restart, or a module whose
+// previous build the policy does not name. After a boot of the same kernel, its live patch can still be unloaded.
 func (h *Host) NoWayBack(phase rollout.HostPhase, r wire.Report) bool {
-	return h.Acted(phase, r) && !h.Act.WayBack && !h.Act.Reversible() && !h.Act.BootsSame()
+	if !h.Acted(phase, r) || h.Act.WayBack {
+		return false
+	}
+	return !h.Act.Reversible() && !h.Act.BootsSame()
 }
 
 // NeedsWayBack says that the host goes back by an action that disrupts it again.

@@ -110,7 +110,9 @@ func (t *TrackRecord) addWitness(f rollout.Finding, e verdict.Evidence, at time.
 func (t *TrackRecord) noteYoung(after time.Duration, now time.Time) {
 	for i := range t.Groups {
 		g := &t.Groups[i]
-		g.Young = g.Young || g.Passed && now.Sub(g.Since) < outlasting(after)
+		if g.Passed && now.Sub(g.Since) < outlasting(after) {
+			g.Young = true
+		}
 	}
 }
 
