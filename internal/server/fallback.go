@@ -45,7 +45,7 @@ func (o *owner) fallbackOf(id fleet.HostID) *wire.Fallback {
 	if o.fallback == nil || o.fallback.seq != o.state.Seq() {
 		o.fallback = fallbackBlocksOf(o.state)
 	}
-	h, blocks, f := o.hosts.Host(id).Status(), o.fallback.all.Binding(o.hosts.Host(id).Status().Peers), &wire.Fallback{}
+	h, blocks, f := o.hosts.Host(id).Status(), o.fallback.all, &wire.Fallback{}
 	scopes, seen := blocks.Local.ScopesOf(h.Labels), map[packages.Release]bool{}
 	add := func(release packages.Release, blocked bool) {
 		if blocked && !seen[release] && len(f.Blocked) < wire.MaxFallbackBlocks {
@@ -55,7 +55,7 @@ func (o *owner) fallbackOf(id fleet.HostID) *wire.Fallback {
 	if list := o.view.Updates.List(h.Report.Updates.Digest); list != nil {
 		for i := range list.Updates {
 			release := list.Updates[i].Release()
-			_, blocked := blocks.On(scopes, release, list.Updates[i].Package)
+			_, blocked := blocks.Keeps(h.Peers, scopes, release, list.Updates[i].Package)
 			add(release, blocked)
 		}
 	}
@@ -65,7 +65,7 @@ func (o *owner) fallbackOf(id fleet.HostID) *wire.Fallback {
 		}
 	}
 	for _, release := range o.fallback.named {
-		_, blocked := blocks.On(scopes, release, packages.Package{})
+		_, blocked := blocks.Keeps(h.Peers, scopes, release, packages.Package{})
 		add(release, blocked)
 	}
 	return f

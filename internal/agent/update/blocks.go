@@ -12,6 +12,7 @@ import (
 	"github.com/afloat-project/afloat/internal/base/reason"
 	"github.com/afloat-project/afloat/internal/base/safefile"
 	"github.com/afloat-project/afloat/internal/host/pkgmgr"
+	"github.com/afloat-project/afloat/internal/model/admit"
 	"github.com/afloat-project/afloat/internal/model/packages"
 	"github.com/afloat-project/afloat/internal/model/verdict"
 )
@@ -50,8 +51,15 @@ func (b *Block) Judge(e verdict.Evidence) {
 	b.Evidence, b.Verdict, b.Proof, b.NextTry = e, e.Verdict(), e.Proof(), e.NextTry(b.Tries)
 }
 
+// Answer returns whether the next run or rollout may install the update.
+func (b Block) Answer() admit.Answer {
+	unjudged := b.Verdict == "" // the administrator's undo, or a culprit of an earlier release
+	return admit.Decide(admit.Case{Failure: &admit.Failure{Code: b.Code, Evidence: b.Evidence, Attempts: b.Tries + 1,
+		Unjudged: unjudged, Manual: unjudged || b.NextTry == verdict.Operator, LaterRun: true}})
+}
+
 // Due reports whether the update is a suspect that the next run or rollout may install.
-func (b Block) Due() bool { return b.NextTry == verdict.NextRun }
+func (b Block) Due() bool { return b.Answer().Access == admit.Trial }
 
 // Same reports whether two blocks are of the same update.
 func (b Block) Same(other Block) bool { return slices.Equal(b.Packages, other.Packages) }

@@ -46,5 +46,5 @@ func (e *Terms) targetKeys(act state.Act) []string {
 }
 
 func locallyBlocked(name string, bad state.Bad) *Blocker {
-	return Blocked(KindBad, blockEnds(bad)+`, or you run "`+state.AllowCommand(name)+`"`, "%s is blocked %s", name, bad.Origin()).since(bad.Rollout, bad.At)
+	return Blocked(KindBad, endsByItself(bad.In(nil).NextTry())+`, or you run "`+state.AllowCommand(name)+`"`, "%s is blocked %s", name, bad.Origin()).since(bad.Rollout, bad.At)
 }

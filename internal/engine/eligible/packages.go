@@ -14,7 +14,6 @@ import (
 	"github.com/afloat-project/afloat/internal/model/fleet"
 	"github.com/afloat-project/afloat/internal/model/packages"
 	"github.com/afloat-project/afloat/internal/model/peers"
-	"github.com/afloat-project/afloat/internal/model/verdict"
 	"github.com/afloat-project/afloat/internal/model/wire"
 )
 
@@ -55,8 +54,6 @@ const (
 	enableOnHost = "the host's administrator enables the action or upgrades the agent"
 	// maxCarried limits the packages that late hosts add to a rollout.
 	maxCarried = 2 * packages.MaxPackages
-	// maxTries is how often a host installs an update that an earlier release of afloat has found at fault there.
-	maxTries = 2
 )
 
 func refusal(b *Blocker) *choice { return &choice{block: b} }
@@ -186,58 +183,13 @@ func (e *Terms) chooseFor(key updateKey, id fleet.HostID, h *state.Host) *choice
 	return known[key]
 }
 
-// obstacle returns why a host may not get a package, or nil. h may be nil.
-func (t *trials) obstacle(x packages.Entry, h *state.Host) *Blocker {
-	e, on := t.Terms, t.key.list.Platform
-	if bad, blocked := t.blocks.Locally(t.key.scopes, x.Release); blocked {
-		return locallyBlocked(string(x.Release), bad).WithCode(reason.PackageBlocked)
-	}
-	if bad, blocked := t.blocks.Of(x.Release, x.Package); blocked {
-		return Blocked(KindBad, blockEnds(bad)+`, or you run "`+e.updateTerms().blocks.AllowCommand(bad.Rollout, x.Release)+`"`,
-			"%s is blocked %s", x.Release, bad.Origin()).WithCode(reason.PackageBlocked).since(bad.Rollout, bad.At)
-	}
-	if b := e.suspectElsewhere(x.Release); b != nil {
-		return b
-	}
-	if h.Withdraws(e.Rollout, x.Release) {
-		return Blocked(KindBad, "you start a new rollout", "%s was reverted", x.Release).WithCode(reason.PackageBlocked)
-	}
-	if p := e.Rollout.Policy.Packages; p.From != "" && !e.updateTerms().proofs.Allows(on, x.Release, x.Dependency, e.made.Add(e.v.Lead-p.ProvenFor)) {
-		return Blocked(KindBad, p.From+" proves a version", "%s is not proven by %s", x.Release, p.From).WithCode(reason.PackageUnproven)
-	}
-	if no := h.DroppedVersion(x.Release); no != nil && no.Rollout == e.Rollout.ID {
-		if e.Rollout.Policy.Packages.From == "" {
-			return Blocked(KindBad, "the next run installs the version that the host is offered", "the fleet's version %s is not in the host's archives", x.Release).WithCode(no.Code)
-		}
-		return Blocked(KindBad, "a later rollout finds a proven version in the host's archives", "the proven version %s is no longer in the host's archives", x.Release).WithCode(no.Code)
-	}
-	if no := h.Rejection(x.Release); no != nil && !t.retries(no) {
-		ends := "a newer version appears"
-		if no.Evidence.NextTry(no.Tries-1) == verdict.NextRun && !no.At.IsZero() {
-			ends = nextRunTries
-		}
-		return Blocked(KindBad, ends+`, or you run "afloat host release"`, "%s failed on the host in rollout %s", x.Release, no.Rollout).WithCode(no.Code)
-	}
-	return nil
-}
-
-const nextRunTries = "the next run tries it again"
-
-// blockEnds says how a block ends without an operator.
-func blockEnds(bad state.Bad) string {
-	if bad.Ruling != nil && bad.Ruling.NextTry() == verdict.NextRun {
-		return nextRunTries
-	}
-	return "a newer version appears"
-}
-
 // chooseUpdates picks the updates of a host, or says why it gets none.
 func (e *Terms) chooseUpdates(key updateKey, id fleet.HostID, h *state.Host) *choice {
 	r, l := e.Rollout, key.list
 	chooser := e.updateTerms().choosers.On(l.Platform)
 	var why *Blocker // the first obstacle to an update that the host needs
 	kernels, stopped := e.kernelSources(key), e.stoppedUpdates(key)
-	trials := e.trialsOf(key, id)
+	trials := &trials{e, key, id}
 	var later []packages.Release
 	allowed := func(x packages.Entry) bool {
 		b := cmp.Or(trials.obstacle(x, h), stopped[x.Release])

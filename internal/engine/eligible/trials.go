@@ -13,10 +13,10 @@ import (
 	"github.com/afloat-project/afloat/internal/engine/policy"
 	"github.com/afloat-project/afloat/internal/engine/rollout"
 	"github.com/afloat-project/afloat/internal/engine/state"
+	"github.com/afloat-project/afloat/internal/model/admit"
 	"github.com/afloat-project/afloat/internal/model/fleet"
 	"github.com/afloat-project/afloat/internal/model/packages"
 	"github.com/afloat-project/afloat/internal/model/peers"
-	"github.com/afloat-project/afloat/internal/model/verdict"
 	"github.com/afloat-project/afloat/internal/model/wire"
 )
 
@@ -33,31 +33,8 @@ const (
 // trials decides which updates the hosts with one updateKey test, and which canaries they wait for.
 type trials struct {
 	*Terms
-	key    updateKey
-	id     fleet.HostID
-	blocks state.Blocks
-}
-
-func (e *Terms) trialsOf(key updateKey, id fleet.HostID) *trials {
-	t := &trials{Terms: e, key: key, id: id}
-	t.blocks = e.updateTerms().blocks.Except(t.passesBlock)
-	return t
-}
-
-// passesBlock reports whether a block leaves the host an update, if only as a canary or after one.
-func (t *trials) passesBlock(release packages.Release, bad state.Bad) bool {
-	if !bad.Ruling.Binds(t.key.peers) || bad.DueIn(t.Rollout) {
-		return true
-	}
-	mayPass := bad.Ruling != nil && !slices.Contains(bad.Ruling.Failed, t.key.peers)
-	c := t.Rollout.CanaryAmong(t.key.list.Platform, release, &t.key.peers)
-	return mayPass && c != nil && c.Interrupted.IsZero()
-}
-
-// suspected reports whether a block binds the host, so that it gets the update only on trial.
-func (t *trials) suspected(release packages.Release) bool {
-	_, blocked := t.updateTerms().blocks.Binding(t.key.peers).On(t.key.scopes, release, packages.Package{})
-	return blocked
+	key updateKey
+	id  fleet.HostID
 }
 
 // restarts reports whether an update restarts a service on the host, whose peers have yet to pass with it.
@@ -138,20 +115,6 @@ func (t *trials) later(releases []packages.Release, h *state.Host) []packages.Re
 	}
 	slices.SortStableFunc(suspects, func(a, b packages.Release) int { return t.Rollout.Missed[a] - t.Rollout.Missed[b] })
 	return suspects[1:]
-}
-
-// retries reports whether the rollout gives a host an update again that has failed there.
-func (t *trials) retries(no *state.Rejection) bool {
-	r := t.Rollout
-	switch {
-	case no.Own || no.Rollout == r.ID || !r.IsNextRun(no.Rollout, no.At, no.Tries):
-		return false
-	case no.Code == reason.PackageInstallFailed && t.works(no.Release): // that harms nothing, because the host is drained
-		return true
-	case no.At.IsZero() && no.Code != reason.PackageSuspected: // a culprit by an earlier release of afloat
-		return no.Tries < maxTries && (t.works(no.Release) || t.s.OnRetry(r, no.Release))
-	}
-	return no.Evidence.NextTry(no.Tries-1) == verdict.NextRun
 }
 
 // restartKey is what decides the result of restartedOn.
@@ -273,29 +236,32 @@ func dueBlocks(s *state.State, v *inventory.Inventory, p *policy.Policy, now tim
 		next.Limited = stored.Limited
 	}
 	return s.Blocks().Except(func(release packages.Release, bad state.Bad) bool {
-		due := bad.DueIn(next)
-		if !due && bad.Ruling.BindsAll() {
+		block := bad.In(next)
+		if !block.Due() && bad.Ruling.BindsAll() {
 			return false
 		}
 		if _, known := wanted[release]; !known {
-			wanted[release] = anyHostTakes(s, v, p, release, func(g peers.Group) bool { return due || !bad.Ruling.Binds(g) })
+			wanted[release] = anyHostTakes(s, v, p, release, block)
 		}
 		return wanted[release]
 	})
 }
 
-// anyHostTakes reports whether a selected host of some groups lacks an update, and its own failure does not rule that out.
-func anyHostTakes(s *state.State, v *inventory.Inventory, p *policy.Policy, release packages.Release, among func(peers.Group) bool) bool {
+// anyHostTakes reports whether a selected host lacks an update, and neither a block nor its own failure rules that out.
+func anyHostTakes(s *state.State, v *inventory.Inventory, p *policy.Policy, release packages.Release, block admit.Block) bool {
 	lacks := map[*packages.List]bool{nil: false}
 	for id, h := range v.ByID {
 		l := v.Updates.List(h.Report.Updates.Digest)
 		if _, known := lacks[l]; !known {
 			lacks[l] = Lacks(l, release)
 		}
-		if !lacks[l] || !among(h.Peers) || !p.Select.Matches(h.Labels) {
+		if !lacks[l] || !p.Select.Matches(h.Labels) {
 			continue
 		}
-		if no := s.Decided(id).Rejection(release); no == nil || no.Evidence.NextTry(no.Tries-1) == verdict.NextRun {
+		if admit.Decide(admit.Case{Peers: h.Peers, Blocks: []admit.Block{block}}).Access == admit.Blocked {
+			continue
+		}
+		if f := s.Decided(id).Rejection(release).In(nil); f == nil || f.Undecided() {
 			return true
 		}
 	}

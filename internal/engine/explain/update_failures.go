@@ -200,7 +200,7 @@ func (all *failures) add(host string, f hostFailure, health Health) {
 	case no != nil:
 		all.rejected.add(host)
 		if all.try != verdict.NextRun && !no.At.IsZero() {
-			all.try = no.Evidence.NextTry(no.Tries - 1)
+			all.try = no.In(nil).NextTry()
 		}
 	}
 }

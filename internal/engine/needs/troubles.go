@@ -74,5 +74,5 @@ func (s *Situation) quorumConcerns() []Concern {
 
 // BlockOf returns the block that keeps a package of an update from the host, and whether there is one.
 func (s *Situation) BlockOf(release packages.Release, p packages.Package) (state.Bad, bool) {
-	return s.Blocks.Binding(s.Peers).On(s.Scopes, release, p)
+	return s.Blocks.Keeps(s.Peers, s.Scopes, release, p)
 }

@@ -9,7 +9,6 @@ import (
 	"github.com/afloat-project/afloat/internal/engine/gate"
 	"github.com/afloat-project/afloat/internal/engine/rollout"
 	"github.com/afloat-project/afloat/internal/model/packages"
-	"github.com/afloat-project/afloat/internal/model/peers"
 )
 
 const (
@@ -41,25 +40,10 @@ type Blocks struct {
 	ignores func(packages.Release, Bad) bool
 }
 
-// Except returns the blocks without those for which a function is true.
+// Except returns blocks whose Of and On leave out those for which a function is true.
 func (b Blocks) Except(ignores func(packages.Release, Bad) bool) Blocks {
 	b.ignores = ignores
 	return b
-}
-
-// Binding returns the blocks that bind the hosts of a peer group.
-func (b Blocks) Binding(g peers.Group) Blocks {
-	return b.Except(func(_ packages.Release, bad Bad) bool { return !bad.Ruling.Binds(g) })
-}
-
-// counts returns the block of an update under one key, and whether there is one that counts.
-func (b Blocks) counts(release packages.Release, among map[string]Bad, key string) (Bad, bool) {
-	bad, blocked := among[key]
-	return bad, blocked && !b.ignored(release, bad)
-}
-
-func (b Blocks) ignored(release packages.Release, bad Bad) bool {
-	return b.ignores != nil && b.ignores(release, bad)
 }
 
 // Blocks returns the updates that are blocked now.
@@ -80,32 +64,37 @@ func (s *State) Blocks() Blocks {
 	return b
 }
 
-// Of returns why a binary package of an update is blocked, and whether it is.
-func (b Blocks) Of(release packages.Release, p packages.Package) (Bad, bool) {
-	bad, blocked := b.releases[release]
-	if !blocked || b.ignored(release, bad) {
-		bad, blocked = b.binaries[p]
+// OfFleet returns the fleet's blocks of a binary package of an update: by its name, in a set, or as a kernel.
+func (b Blocks) OfFleet(release packages.Release, p packages.Package) (all []Bad) {
+	if bad, blocked := b.releases[release]; blocked {
+		all = append(all, bad)
 	}
-	if !blocked && len(b.kernels) > 0 && packages.BringsKernel(p.Name) {
-		if bad, blocked = b.counts(release, b.kernels, p.Version); !blocked {
-			bad, blocked = b.counts(release, b.kernels, packages.KernelIn(p))
+	if bad, blocked := b.binaries[p]; blocked {
+		all = append(all, bad)
+	}
+	if len(b.kernels) > 0 && packages.BringsKernel(p.Name) {
+		for _, name := range []string{p.Version, packages.KernelIn(p)} {
+			if bad, blocked := b.kernels[name]; blocked {
+				all = append(all, bad)
+			}
 		}
 	}
-	return bad, blocked
+	return all
+}
+
+// Of returns why a binary package of an update is blocked for any group of the fleet, and whether it is.
+func (b Blocks) Of(release packages.Release, p packages.Package) (Bad, bool) {
+	return b.first(release, b.OfFleet(release, p))
 }
 
 // On is Of for a host in some scopes of local blocks.
 func (b Blocks) On(in ScopeSet, release packages.Release, p packages.Package) (Bad, bool) {
-	if bad, blocked := b.Of(release, p); blocked {
-		return bad, true
-	}
-	return b.Locally(in, release)
+	return b.first(release, b.Against(in, release, p))
 }
 
-// Locally returns the block of an update in some scopes, and whether there is one.
-func (b Blocks) Locally(in ScopeSet, release packages.Release) (Bad, bool) {
-	for i := range len(in) {
-		if bad, blocked := b.counts(release, b.Local[in[i]].Targets, UpdateKey(release)); blocked {
+func (b Blocks) first(release packages.Release, among []Bad) (Bad, bool) {
+	for _, bad := range among {
+		if b.ignores == nil || !b.ignores(release, bad) {
 			return bad, true
 		}
 	}

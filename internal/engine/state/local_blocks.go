@@ -75,6 +75,16 @@ func (all LocalBlocks) Target(in ScopeSet, key string) (Bad, bool) {
 	return Bad{}, false
 }
 
+// Of returns the blocks of an update in some scopes.
+func (all LocalBlocks) Of(in ScopeSet, release packages.Release) (blocks []Bad) {
+	for i := range len(in) {
+		if bad, blocked := all[in[i]].Targets[UpdateKey(release)]; blocked {
+			blocks = append(blocks, bad)
+		}
+	}
+	return blocks
+}
+
 // Within returns the state as a policy with this selector sees it: the local blocks that bind all its
 // hosts are among BadBundles and BadTargets. The result is read-only, and valid until the next record.
 func (s *State) Within(hosts fleet.Selector) *State {

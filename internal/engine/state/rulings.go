@@ -14,12 +14,6 @@ import (
 	"github.com/afloat-project/afloat/internal/model/verdict"
 )
 
-// DueIn reports whether a rollout may try a blocked update on one host. A limited key's hosts clear no suspicion of the fleet.
-func (b Bad) DueIn(r *rollout.Rollout) bool {
-	mayClear := !r.Limited || b.Hosts != ""
-	return mayClear && b.Ruling.Retries() && r.IsNextRun(b.Rollout, b.At, b.Ruling.Tries+1)
-}
-
 // Why returns the reason of a block with its verdict, if it has one.
 func (b Bad) Why() string {
 	if b.Ruling == nil {

@@ -244,12 +244,10 @@ func (p *planner) update(h *host, own guards, updates []*packages.Update) choice
 func (p *planner) install(h *host, own guards, updates []*packages.Update) choice {
 	var c, obstacle choice
 	var overruled []string
-	blocks := p.blocks.Except(func(_ packages.Release, bad state.Bad) bool { // a fix is the next run of a suspect
-		return !bad.Ruling.Binds(h.Peers) || bad.Ruling.Retries()
-	})
+	scopes := p.blocks.Local.ScopesOf(h.Labels)
 	for _, u := range updates {
 		by, patterns := own.exclusion(p.Inventory, p.list(h), u)
-		bad, isBlocked := blocks.On(blocks.Local.ScopesOf(h.Labels), u.Release(), u.Package)
+		bad, isBlocked := p.blocks.KeepsFromNextRun(h.Peers, scopes, u.Release(), u.Package) // a fix is the next run of a suspect
 		switch failed, hasOwn := eligible.OwnBlockOf(p.Inventory, h, u.Release()); {
 		case hasOwn:
 			obstacle = unable(failed.Code, `%s has failed on the host, which has blocked it; to try again, run "%s" there`, failed.Release, eligible.UnblockOnHost(failed.Release))

@@ -34,13 +34,13 @@ func AddHostBlocks(all []api.Block, f Fleet, hosts []fleet.HostID) []api.Block {
 			all = append(all, withVerdict(b, own.Evidence, 0, verdict.Operator))
 		}
 		for _, no := range rejected {
-			_, covered := blocks.Binding(h.Peers).On(blocks.Local.ScopesOf(h.Labels), no.Release, packages.Package{})
+			_, covered := blocks.Keeps(h.Peers, blocks.Local.ScopesOf(h.Labels), no.Release, packages.Package{})
 			if no.Own || no.At.IsZero() || covered || !eligible.Lacks(l, no.Release) {
 				continue
 			}
 			b := on
 			b.Name, b.Package, b.Rollout, b.Since, b.Reason = string(no.Release), no.Release.Source(), no.Rollout, no.At, state.FirstLine(no.Reason)
-			all = append(all, withVerdict(b, no.Evidence, no.Tries-1, no.Evidence.NextTry(no.Tries-1)))
+			all = append(all, withVerdict(b, no.Evidence, no.Tries-1, no.In(nil).NextTry()))
 		}
 		if len(all) >= maxHostBlocks {
 			return all[:maxHostBlocks]
