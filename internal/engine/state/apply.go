@@ -256,7 +256,7 @@ func (s *State) applyChange(c Change, rec Record) error {
 		if c.Unproven {
 			s.suspendReverted(r, c, rec.At)
 		} else if c.Phase == rollout.PhaseReverting && r.Phase != c.Phase && !c.Few {
-			s.block(r, c.Local, Bad{Rollout: r.ID, Reason: c.Reason, At: rec.At}, func(s *State, bad Bad) { s.keepOut(r, bad, c.By, c.Cleared, rec.Version) })
+			s.block(r, c.Local, Bad{Rollout: r.ID, Reason: c.Reason, At: rec.At}, func(blocks blockTable, bad Bad) { blocks.keepOut(r, bad, c.By, c.Cleared, rec.Version) })
 		}
 		if c.Phase == rollout.PhaseReverting && r.Phase != c.Phase && c.Few {
 			s.disproveFor(r, r.UsedReleases())

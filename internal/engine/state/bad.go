@@ -56,52 +56,52 @@ func (s *State) TargetReverted(t policy.Target) (Bad, bool) {
 }
 
 // keepOut refuses what a rollout has brought from now on. by is the rule that has reverted it, if any.
-func (s *State) keepOut(r *rollout.Rollout, bad Bad, by gate.Rule, cleared []bundle.Digest, version int) {
+func (blocks blockTable) keepOut(r *rollout.Rollout, bad Bad, by gate.Rule, cleared []bundle.Digest, version int) {
 	crashing, judged := Crashing(r), by != ""
 	for _, d := range r.Bundles {
-		old, crashed := s.BadBundles[d], slices.Contains(crashing, d)
+		old, crashed := blocks.bundles[d], slices.Contains(crashing, d)
 		if !old.Everywhere() && (crashed || !old.Crashed) && !slices.Contains(cleared, d) { // the first reason is the one to know
 			bad.Proven = judged && len(r.CrashedWith(d)) >= gate.RevertHosts
 			entry := bad
 			entry.Crashed = crashed
-			s.BadBundles[d] = entry
-			s.invalidatePlans() // the number of entries may stay the same
+			blocks.bundles[d] = entry
+			blocks.changed() // the number of entries may stay the same
 		}
 	}
 	if t := r.Policy.Target; t.Action == policy.Packages && version >= updatesVersion {
-		s.blockReverted(r, bad, judged, version)
+		blocks.blockReverted(r, bad, judged, version)
 	} else if t.Action == policy.Packages {
-		s.blockSets(r, bad)
+		blocks.blockSets(r, bad)
 	} else if t.Action == policy.Vendor {
 		for release, level := range r.Kernels { // for all kernels, as vendors ship the same fixes for each
 			if r.TakenAny() {
-				s.BadTargets[t.LevelKey(release, level)] = bad
+				blocks.targets[t.LevelKey(release, level)] = bad
 			}
 		}
 	} else if t.Action == policy.Shield && r.Feed != nil { // the next run would have another list
 		for _, module := range t.Modules() {
-			s.BadTargets[policy.Target{Action: policy.Shield, Name: module}.String()] = bad
+			blocks.targets[policy.Target{Action: policy.Shield, Name: module}.String()] = bad
 		}
 	} else if t.PerHost() {
-		s.blockKernels(r, bad, version >= verdictsVersion && slices.Contains([]gate.Rule{gate.RuleCap, gate.RuleEvidence, gate.RuleSignature}, by))
+		blocks.blockKernels(r, bad, version >= verdictsVersion && slices.Contains([]gate.Rule{gate.RuleCap, gate.RuleEvidence, gate.RuleSignature}, by))
 	} else if t.Disrupts() && t.Name != "" && t.Lasts() && r.TakenAny() { // a restart is no version
-		s.BadTargets[t.String()] = bad
+		blocks.targets[t.String()] = bad
 	}
 }
 
 // blockKernels blocks the kernels that a rollout has booted hosts into, if its target names none itself.
 // After crashes it spares those with which no host has crashed or failed, if the kernel of each crash is known.
-func (s *State) blockKernels(r *rollout.Rollout, bad Bad, forCrashes bool) {
+func (blocks blockTable) blockKernels(r *rollout.Rollout, bad Bad, forCrashes bool) {
 	var crashing []string
 	for _, c := range r.Crashed[r.Pardoned:] {
-		crashing = append(crashing, s.Decided(c.Host).bootedKernel(r))
+		crashing = append(crashing, blocks.s.Decided(c.Host).bootedKernel(r))
 	}
 	narrow := forCrashes && len(crashing) > 0 && !slices.Contains(crashing, "")
-	for _, h := range s.hosts {
+	for _, h := range blocks.s.hosts {
 		name := h.bootedKernel(r)
 		spared := narrow && !slices.Contains(crashing, name) && h.In(r.ID).Phase != rollout.Failed
 		if name != "" && !spared {
-			s.BadTargets[policy.Target{Action: policy.Kernel, Name: name}.String()] = bad
+			blocks.targets[policy.Target{Action: policy.Kernel, Name: name}.String()] = bad
 		}
 	}
 }

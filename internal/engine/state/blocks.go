@@ -108,15 +108,15 @@ func (s *State) UpdateBlocked(release packages.Release) bool {
 }
 
 // replaceBlock changes the block of an update. Other shards follow only a higher rank, so a block that does not have one begins anew.
-func (s *State) replaceBlock(release packages.Release, bad Bad) {
-	old := s.BadTargets[UpdateKey(release)]
+func (blocks blockTable) replaceBlock(release packages.Release, bad Bad) {
+	old := blocks.targets[UpdateKey(release)]
 	stricter := bad.Ruling == nil && bad.Shard == "" && old.Ruling != nil
 	rankHidesChange := bad.rank() == old.rank() && stricter
 	if bad.rank() < old.rank() || rankHidesChange {
-		s.noteSharedLift(release, bad.At)
+		blocks.noteSharedLift(release, bad.At)
 	}
-	s.BadTargets[UpdateKey(release)] = bad
-	s.invalidatePlans()
+	blocks.targets[UpdateKey(release)] = bad
+	blocks.changed()
 }
 
 // overrides reports whether a new block takes the place of an old one: it names an update that was only
@@ -132,53 +132,53 @@ func (b Bad) overrides(old Bad) bool {
 }
 
 // blockUpdates blocks updates. One that is blocked already keeps its first reason, unless the new one overrides that.
-func (s *State) blockUpdates(releases []packages.Release, bad Bad) {
+func (blocks blockTable) blockUpdates(releases []packages.Release, bad Bad) {
 	for _, release := range releases {
-		if old, blocked := s.BadTargets[UpdateKey(release)]; !blocked {
-			s.BadTargets[UpdateKey(release)] = bad
+		if old, blocked := blocks.targets[UpdateKey(release)]; !blocked {
+			blocks.targets[UpdateKey(release)] = bad
 		} else if bad.overrides(old) {
-			s.replaceBlock(release, bad)
+			blocks.replaceBlock(release, bad)
 		}
 	}
-	s.invalidatePlans()
-	if len(s.BadTargets) <= maxBlockedUpdates {
+	blocks.changed()
+	if len(blocks.targets) <= maxBlockedUpdates {
 		return
 	}
-	keys := slices.DeleteFunc(slices.Sorted(maps.Keys(s.BadTargets)), func(key string) bool { return !strings.HasPrefix(key, updatePrefix) })
-	slices.SortStableFunc(keys, func(a, b string) int { return s.BadTargets[a].At.Compare(s.BadTargets[b].At) })
+	keys := slices.DeleteFunc(slices.Sorted(maps.Keys(blocks.targets)), func(key string) bool { return !strings.HasPrefix(key, updatePrefix) })
+	slices.SortStableFunc(keys, func(a, b string) int { return blocks.targets[a].At.Compare(blocks.targets[b].At) })
 	for _, key := range keys[:max(0, len(keys)-maxBlockedUpdates)] {
-		delete(s.BadTargets, key)
+		delete(blocks.targets, key)
 	}
 }
 
 // blockReverted blocks the updates of a reverted rollout. The gate's verdict spares those that were
 // proven before: they were in the set only for hosts that came late. After kernel crashes it blocks only
 // kernel code, if the rollout has any. The next run tests the rest again.
-func (s *State) blockReverted(r *rollout.Rollout, bad Bad, judged bool, version int) {
+func (blocks blockTable) blockReverted(r *rollout.Rollout, bad Bad, judged bool, version int) {
 	bad.Presumed = true
 	suspects := slices.DeleteFunc(r.UsedReleases(), func(release packages.Release) bool {
-		return judged && s.final(r, release, bad.At)
+		return judged && blocks.s.final(r, release, bad.At)
 	})
 	kernelCrashed := judged && version >= partsVersion && slices.ContainsFunc(r.Crashed[r.Pardoned:], gate.Crash.Signed)
 	if code := kernelCode(r, suspects); kernelCrashed && len(code) > 0 {
 		suspects = code
 	}
 	if version >= partsVersion {
-		s.blockImages(r, suspects, bad)
+		blocks.blockImages(r, suspects, bad)
 	}
-	s.blockUpdates(suspects, bad)
+	blocks.blockUpdates(suspects, bad)
 }
 
 // blockImages keeps kernel and reboot rollouts from booting the kernels in some updates of a rollout.
-func (s *State) blockImages(r *rollout.Rollout, among []packages.Release, bad Bad) {
+func (blocks blockTable) blockImages(r *rollout.Rollout, among []packages.Release, bad Bad) {
 	for i := range r.Sets {
 		for _, e := range r.Sets[i].Entries() {
 			name := packages.KernelIn(e.Package)
-			old, blocked := s.BadTargets[kernelPrefix+name]
+			old, blocked := blocks.targets[kernelPrefix+name]
 			blockedForGood := blocked && old.Ruling == nil
 			if name != "" && !blockedForGood && slices.Contains(among, e.Release) {
 				bad.Update = e.Release
-				s.BadTargets[kernelPrefix+name] = bad
+				blocks.targets[kernelPrefix+name] = bad
 			}
 		}
 	}
@@ -200,15 +200,15 @@ func kernelCode(r *rollout.Rollout, among []packages.Release) (code []packages.R
 func KernelCode(r *rollout.Rollout) []packages.Release { return kernelCode(r, r.Releases()) }
 
 // lift removes the block of an update, with those of its kernels.
-func (s *State) lift(release packages.Release, at time.Time) {
-	s.noteSharedLift(release, at)
-	delete(s.BadTargets, UpdateKey(release))
-	maps.DeleteFunc(s.BadTargets, func(_ string, bad Bad) bool { return bad.Update == release })
+func (blocks blockTable) lift(release packages.Release, at time.Time) {
+	blocks.noteSharedLift(release, at)
+	delete(blocks.targets, UpdateKey(release))
+	maps.DeleteFunc(blocks.targets, func(_ string, bad Bad) bool { return bad.Update == release })
 }
 
 // unblockUpdate lets an update start again with a canary, on every host.
 func (s *State) unblockUpdate(release packages.Release, at time.Time) {
-	s.lift(release, at)
+	s.fleetBlocks().lift(release, at)
 	s.Updates.forget(release)
 	s.disprove(func(_ *ProvenSet, e packages.Entry) bool { return e.Release == release })
 	for _, h := range s.hosts {
@@ -223,9 +223,9 @@ func (s *State) unblockUpdate(release packages.Release, at time.Time) {
 // already, it frees the others, except those that hosts have failed with or that were named before.
 func (s *State) applyWithdrawal(r *rollout.Rollout, c Command, bad Bad) {
 	if s.disproveFor(r, c.Releases); !c.Few {
-		s.blockUpdates(c.Releases, bad)
+		s.fleetBlocks().blockUpdates(c.Releases, bad)
 		if r.Origin != "" { // it started with partsVersion or later
-			s.blockImages(r, c.Releases, bad)
+			s.fleetBlocks().blockImages(r, c.Releases, bad)
 		}
 
 	}

@@ -194,9 +194,9 @@ func (s *State) markBoot(r *rollout.Rollout, c Change, rec Record) {
 	if c.By == "" && rec.Version > 3 { // an operator who stops the reboots says nothing about the patch
 		return
 	}
-	s.block(r, c.Local, Bad{Rollout: r.ID, Reason: c.Reason, At: rec.At, NoBoot: true}, func(s *State, bad Bad) {
+	s.block(r, c.Local, Bad{Rollout: r.ID, Reason: c.Reason, At: rec.At, NoBoot: true}, func(blocks blockTable, bad Bad) {
 		for _, d := range parent.Bundles {
-			s.BadBundles[d] = bad
+			blocks.bundles[d] = bad
 		}
 	})
 }

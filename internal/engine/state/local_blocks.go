@@ -124,33 +124,35 @@ func (all LocalBlocks) Covers(hosts fleet.Selector, release packages.Release) bo
 }
 
 // block runs a rule that adds blocks. If local is set, they bind only the hosts of the rollout.
-func (s *State) block(r *rollout.Rollout, local bool, bad Bad, rule func(*State, Bad)) {
+func (s *State) block(r *rollout.Rollout, local bool, bad Bad, rule func(blockTable, Bad)) {
 	if !local {
-		rule(s, bad)
+		rule(s.fleetBlocks(), bad)
 		return
 	}
 	bad.Tester = r.Tester()
 	within := s.blockOn(r.Policy.Select, bad, rule)
-	s.disproveFor(r, without(r.Releases(), func(release packages.Release) bool { return !within.UpdateBlocked(release) }))
+	s.disproveFor(r, without(r.Releases(), func(release packages.Release) bool {
+		_, blocked := within.targets[UpdateKey(release)]
+		return !blocked
+	}))
 }
 
-// blockOn runs a rule whose blocks bind only some hosts. It returns a state that has only the blocks of that selector.
-func (s *State) blockOn(hosts fleet.Selector, bad Bad, rule func(*State, Bad)) *State {
+// blockOn runs a rule on the blocks of one selector, and returns them.
+func (s *State) blockOn(hosts fleet.Selector, bad Bad, rule func(blockTable, Bad)) blockTable {
 	same := func(scope LocalScope) bool { return scope.Hosts.String() == hosts.String() }
 	scope := LocalScope{Hosts: storedSelector{hosts}}
 	if i := slices.IndexFunc(s.localBlocks, same); i >= 0 {
 		scope = s.localBlocks[i]
 	}
-	scope.Bundles, scope.Targets = merged(scope.Bundles, nil), merged(scope.Targets, nil)
-	scratch := *s
-	scratch.BadBundles, scratch.BadTargets, scratch.scratch = scope.Bundles, scope.Targets, true
+	blocks := s.copyBlocks(scope.Bundles, scope.Targets)
+	scope.Bundles, scope.Targets = blocks.bundles, blocks.targets
 	bad.Hosts = Clip(scope.Hosts.String(), MaxClaim)
 	bad.Reason = FirstLine(bad.Reason) + " (blocked only on hosts with " + bad.Hosts + ")"
-	rule(&scratch, bad)
+	rule(blocks, bad)
 	keepNewest(scope.Bundles)
 	keepNewest(scope.Targets)
 	s.setLocalBlocks(append(without(s.localBlocks, same), scope))
-	return &scratch
+	return blocks
 }
 
 func keepNewest[K cmp.Ordered](blocks map[K]Bad) {
@@ -176,7 +178,7 @@ func (s *State) blockAborted(rec Record) {
 		aborts := r.Since.Equal(rec.At)
 		if aborts || rec.names(id) {
 			bad := Bad{Rollout: id, Reason: "hosts crashed, and the rollout was aborted", At: rec.At}
-			s.block(r, true, bad, func(s *State, bad Bad) { s.keepOut(r, bad, "", nil, rec.Version) })
+			s.block(r, true, bad, func(blocks blockTable, bad Bad) { blocks.keepOut(r, bad, "", nil, rec.Version) })
 		}
 	}
 }

@@ -38,9 +38,9 @@ func (s *State) applyLocalWithdrawal(r *rollout.Rollout, c Command, bad Bad) err
 	if err != nil {
 		return err
 	}
-	s.blockOn(hosts, bad, func(s *State, bad Bad) {
-		s.blockUpdates(c.Releases, bad)
-		s.blockImages(r, c.Releases, bad)
+	s.blockOn(hosts, bad, func(blocks blockTable, bad Bad) {
+		blocks.blockUpdates(c.Releases, bad)
+		blocks.blockImages(r, c.Releases, bad)
 	})
 	if r.Policy.Select.Narrows(hosts) {
 		s.disproveFor(r, c.Releases)

@@ -14,30 +14,30 @@ import (
 const maxBlockedSets = 64
 
 // blockSets blocks the sets that hosts were ordered to install. Those of other platforms were never tried.
-func (s *State) blockSets(r *rollout.Rollout, bad Bad) {
+func (blocks blockTable) blockSets(r *rollout.Rollout, bad Bad) {
 	for digest := range r.UsedSets {
 		if set := r.UsedSet(digest); set != nil {
 			bad.Set = &packages.Set{Platform: set.Platform, Packages: set.Packages}
-			s.BadTargets["set "+packages.Short(digest)] = bad
-			s.invalidatePlans() // the number of entries may stay the same
+			blocks.targets["set "+packages.Short(digest)] = bad
+			blocks.changed() // the number of entries may stay the same
 		}
 	}
-	names := s.blockedNames()
+	names := blocks.blockedNames()
 	for _, name := range names[:max(0, len(names)-maxBlockedSets)] {
-		delete(s.BadTargets, name)
+		delete(blocks.targets, name)
 	}
 }
 
 // blockedNames returns the keys of BadTargets that are package sets, oldest first.
-func (s *State) blockedNames() []string {
-	names := slices.DeleteFunc(slices.Sorted(maps.Keys(s.BadTargets)), func(name string) bool { return s.BadTargets[name].Set == nil })
-	slices.SortStableFunc(names, func(a, b string) int { return s.BadTargets[a].At.Compare(s.BadTargets[b].At) })
+func (blocks blockTable) blockedNames() []string {
+	names := slices.DeleteFunc(slices.Sorted(maps.Keys(blocks.targets)), func(name string) bool { return blocks.targets[name].Set == nil })
+	slices.SortStableFunc(names, func(a, b string) int { return blocks.targets[a].At.Compare(blocks.targets[b].At) })
 	return names
 }
 
 // BlockedSets returns the package sets that were reverted, and those of aborted rollouts in which hosts crashed.
 func (s *State) BlockedSets() (all []Bad) {
-	for _, name := range s.blockedNames() {
+	for _, name := range s.fleetBlocks().blockedNames() {
 		all = append(all, s.BadTargets[name])
 	}
 	for _, r := range s.Rollouts() {

@@ -83,16 +83,16 @@ func (s *State) bringsBlockedKernel(release packages.Release) bool {
 
 // applyReview gives a released block its ruling. It keeps its time, so the next run tries the update.
 func (s *State) applyReview(e UpdateEvent, at time.Time) error {
-	review := func(s *State, _ Bad) {
-		if bad, blocked := s.BadTargets[UpdateKey(e.Release)]; blocked {
-			s.noteSharedLift(e.Release, at)
+	review := func(blocks blockTable, _ Bad) {
+		if bad, blocked := blocks.targets[UpdateKey(e.Release)]; blocked {
+			blocks.noteSharedLift(e.Release, at)
 			bad.Ruling = e.Ruling
-			s.BadTargets[UpdateKey(e.Release)] = bad
+			blocks.targets[UpdateKey(e.Release)] = bad
 		}
 	}
 	s.invalidatePlans()
 	if e.Select == "" {
-		review(s, Bad{})
+		review(s.fleetBlocks(), Bad{})
 		return nil
 	}
 	hosts, err := fleet.ParseSelector(e.Select)

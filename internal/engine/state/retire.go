@@ -90,7 +90,7 @@ func (s *State) ServesLateHosts(r *rollout.Rollout) bool {
 func (s *State) applyRetire(id string, rec Record) error {
 	r := s.rollouts[id]
 	if rec.Version > 2 && r != nil && Suspect(r) {
-		s.keepOut(r, Bad{Rollout: id, Reason: fleet.Count(len(r.Struck())) + " crashed after the change, and the rollout was aborted", At: r.Since}, "", nil, rec.Version)
+		s.fleetBlocks().keepOut(r, Bad{Rollout: id, Reason: fleet.Count(len(r.Struck())) + " crashed after the change, and the rollout was aborted", At: r.Since}, "", nil, rec.Version)
 	}
 	if r != nil {
 		for host, whole := range r.Undoing {

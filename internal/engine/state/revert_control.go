@@ -134,12 +134,12 @@ func (s *State) applyBlock(c Command, at time.Time) error {
 		return err
 	}
 	bad := Bad{Rollout: c.Rollout, Reason: c.signature(), At: at}
-	block := func(s *State, bad Bad) { s.blockUpdates(c.Releases, bad) }
+	block := func(blocks blockTable, bad Bad) { blocks.blockUpdates(c.Releases, bad) }
 	if !hosts.All() {
 		s.blockOn(hosts, bad, block)
 		return nil
 	}
-	block(s, bad)
+	block(s.fleetBlocks(), bad)
 	s.disprove(func(_ *ProvenSet, e packages.Entry) bool { return slices.Contains(c.Releases, e.Release) })
 	return nil
 }

@@ -141,16 +141,16 @@ func (s *State) applyRuling(e UpdateEvent, at time.Time) {
 	if r == nil && e.Local {
 		return
 	}
-	s.block(r, e.Local, bad, func(s *State, bad Bad) { s.rule(e.Release, bad) })
+	s.block(r, e.Local, bad, func(blocks blockTable, bad Bad) { blocks.rule(e.Release, bad) })
 	s.followRuling(r, e.Release, e.Ruling, e.Local, at)
 }
 
 // rule stores a block with a ruling, unless the update has one that needs no proof.
-func (s *State) rule(release packages.Release, bad Bad) {
-	if old, blocked := s.BadTargets[UpdateKey(release)]; blocked && old.Ruling != nil {
-		s.replaceBlock(release, bad)
+func (blocks blockTable) rule(release packages.Release, bad Bad) {
+	if old, blocked := blocks.targets[UpdateKey(release)]; blocked && old.Ruling != nil {
+		blocks.replaceBlock(release, bad)
 	} else if !blocked {
-		s.blockUpdates([]packages.Release{release}, bad)
+		blocks.blockUpdates([]packages.Release{release}, bad)
 	}
 }
 
@@ -236,9 +236,9 @@ func (s *State) suspendReverted(r *rollout.Rollout, c Change, at time.Time) {
 		rulings[release] = ruling
 	}
 	for _, release := range slices.Sorted(maps.Keys(rulings)) {
-		s.block(r, c.Local, Bad{Rollout: r.ID, Reason: c.Reason, At: at, Presumed: true, Ruling: rulings[release]}, func(s *State, bad Bad) {
-			s.blockImages(r, []packages.Release{release}, bad)
-			s.rule(release, bad)
+		s.block(r, c.Local, Bad{Rollout: r.ID, Reason: c.Reason, At: at, Presumed: true, Ruling: rulings[release]}, func(blocks blockTable, bad Bad) {
+			blocks.blockImages(r, []packages.Release{release}, bad)
+			blocks.rule(release, bad)
 		})
 		s.followRuling(r, release, rulings[release], c.Local, at)
 	}
@@ -297,13 +297,13 @@ func (s *State) passCanary(r *rollout.Rollout, c rollout.Canary, release package
 	began := at.Add(-s.usualSoak(r, s.hosts[c.Host].In(r.ID).Wave, c))
 	if !r.Limited {
 		t.passGroup(c.Peers, began, at)
-		s.spare(r, release, c.Peers, at)
+		s.fleetBlocks().spare(r, release, c.Peers, at)
 	}
 	if own := t.Own(r); own != nil {
 		own.passGroup(c.Peers, began, at)
 	}
 	if bad, _ := s.ownBlock(r, release); bad.Ruling != nil {
-		s.blockOn(r.Policy.Select, bad, func(s *State, _ Bad) { s.spare(r, release, c.Peers, at) })
+		s.blockOn(r.Policy.Select, bad, func(blocks blockTable, _ Bad) { blocks.spare(r, release, c.Peers, at) })
 	}
 	p := t.editPass(r, c.Platform)
 	if !slices.Contains(p.Peers, c.Peers) && len(p.Peers) < peers.MaxGroups {
@@ -315,17 +315,17 @@ func (s *State) passCanary(r *rollout.Rollout, c rollout.Canary, release package
 }
 
 // spare frees a group of the ruling on an update. The retry of a suspect lifts it once no failed group is left.
-func (s *State) spare(r *rollout.Rollout, release packages.Release, g peers.Group, at time.Time) {
-	bad := s.BadTargets[UpdateKey(release)]
+func (blocks blockTable) spare(r *rollout.Rollout, release packages.Release, g peers.Group, at time.Time) {
+	bad := blocks.targets[UpdateKey(release)]
 	if bad.Ruling == nil {
 		return
 	}
 	bad.Ruling = bad.Ruling.Sparing(g)
 	if len(bad.Ruling.Failed) > 0 || !bad.DueIn(r) {
-		s.BadTargets[UpdateKey(release)] = bad
+		blocks.targets[UpdateKey(release)] = bad
 		return
 	}
-	s.lift(release, at)
+	blocks.lift(release, at)
 }
 
 // noteRecurrence weakens a host's earlier evidence once the same symptom has come back without any update of those packages.

@@ -67,13 +67,13 @@ func (s *State) EverBlocked() []packages.Release {
 }
 
 // noteSharedLift makes other shards drop their block of an update. Local blocks are not shared.
-func (s *State) noteSharedLift(release packages.Release, at time.Time) {
-	if s.scratch {
+func (blocks blockTable) noteSharedLift(release packages.Release, at time.Time) {
+	if !blocks.ofFleet {
 		return
 	}
-	if s.lifts[release] = (lift{s.Lifts(release) + 1, at}); len(s.lifts) > maxBlockedUpdates {
-		delete(s.lifts, slices.MinFunc(slices.Collect(maps.Keys(s.lifts)), func(a, b packages.Release) int {
-			return cmp.Or(s.lifts[a].At.Compare(s.lifts[b].At), cmp.Compare(a, b))
+	if blocks.s.lifts[release] = (lift{blocks.s.Lifts(release) + 1, at}); len(blocks.s.lifts) > maxBlockedUpdates {
+		delete(blocks.s.lifts, slices.MinFunc(slices.Collect(maps.Keys(blocks.s.lifts)), func(a, b packages.Release) int {
+			return cmp.Or(blocks.s.lifts[a].At.Compare(blocks.s.lifts[b].At), cmp.Compare(a, b))
 		}))
 	}
 }
@@ -87,7 +87,7 @@ func (s *State) adoptBlock(e UpdateEvent, at time.Time) {
 	if !e.Rank.Blocked() {
 		return
 	}
-	s.blockUpdates([]packages.Release{e.Release}, Bad{Rollout: e.Rollout, Shard: e.Shard, Reason: e.Reason, At: at, Presumed: e.Rank%ranksPerLift == rankPresumed, Ruling: e.Ruling})
+	s.fleetBlocks().blockUpdates([]packages.Release{e.Release}, Bad{Rollout: e.Rollout, Shard: e.Shard, Reason: e.Reason, At: at, Presumed: e.Rank%ranksPerLift == rankPresumed, Ruling: e.Ruling})
 	if e.Ruling != nil {
 		s.followRuling(nil, e.Release, e.Ruling, false, at)
 	}

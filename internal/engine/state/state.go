@@ -54,7 +54,6 @@ type State struct {
 
 	localBlocks LocalBlocks
 	troubled    []fleet.HostID            // see Troubled; not stored
-	scratch     bool                      // it is a copy for other blocks, and shares the rest with the real state
 	parsed      map[string]*policy.Policy // see TimedPolicies; not stored
 }
 

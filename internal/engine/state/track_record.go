@@ -309,7 +309,7 @@ func (s *State) blockConfirmed(e UpdateEvent, at time.Time) {
 	if e.Ruling != nil {
 		s.applyRuling(e, at)
 	} else if r := s.rollouts[e.Rollout]; r != nil || !e.Local {
-		s.block(r, e.Local, Bad{Rollout: e.Rollout, Reason: e.Reason, At: at}, func(s *State, bad Bad) { s.blockUpdates([]packages.Release{e.Release}, bad) })
+		s.block(r, e.Local, Bad{Rollout: e.Rollout, Reason: e.Reason, At: at}, func(blocks blockTable, bad Bad) { blocks.blockUpdates([]packages.Release{e.Release}, bad) })
 	}
 }
 

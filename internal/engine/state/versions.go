@@ -32,13 +32,13 @@ func (s *State) BlockedVersions() Versions {
 // WouldBlock returns the versions that an operator's revert of a rollout blocks, or of only some of its
 // updates. It applies the revert's own rule to an empty set, so the two cannot disagree.
 func (s *State) WouldBlock(r *rollout.Rollout, only []packages.Release) Versions {
-	scratch, bad := State{scratch: true, hosts: s.hosts, BadBundles: map[bundle.Digest]Bad{}, BadTargets: map[string]Bad{}}, Bad{Rollout: r.ID}
+	blocks, bad := s.copyBlocks(nil, nil), Bad{Rollout: r.ID}
 	if len(only) > 0 {
-		scratch.blockUpdates(only, bad)
+		blocks.blockUpdates(only, bad)
 	} else {
-		scratch.keepOut(r, bad, "", nil, RecordVersion)
+		blocks.keepOut(r, bad, "", nil, RecordVersion)
 	}
-	return Versions{scratch.BadBundles, scratch.BadTargets}
+	return Versions{blocks.bundles, blocks.targets}
 }
 
 // RevertExpired reports whether the hosts of a package rollout may have deleted what they need to undo it.

@@ -1,7 +1,6 @@
 package state
 
 import (
-	"maps"
 	"slices"
 
 	"github.com/afloat-project/afloat/internal/engine/gate"
@@ -15,12 +14,11 @@ func (s *State) Withholding(stopped []*rollout.Rollout) *State {
 	if len(stopped) == 0 {
 		return s
 	}
-	view := *s
-	view.scratch = true
-	view.BadBundles, view.BadTargets = maps.Clone(s.BadBundles), maps.Clone(s.BadTargets)
+	view, blocks := *s, s.copyBlocks(s.BadBundles, s.BadTargets)
+	view.BadBundles, view.BadTargets = blocks.bundles, blocks.targets
 	for _, r := range stopped {
 		bad := Bad{Rollout: r.ID, Reason: "the rollout is held or paused", At: r.Since}
-		view.blockUpdates(withheld(r), bad)
+		blocks.blockUpdates(withheld(r), bad)
 		for release, level := range r.Kernels {
 			view.BadTargets[r.Policy.Target.LevelKey(release, level)] = bad
 		}
