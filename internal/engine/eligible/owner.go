@@ -4,6 +4,7 @@ import (
 	"github.com/afloat-project/afloat/internal/base/reason"
 	"github.com/afloat-project/afloat/internal/engine/gate"
 	"github.com/afloat-project/afloat/internal/engine/inventory"
+	"github.com/afloat-project/afloat/internal/engine/policy"
 	"github.com/afloat-project/afloat/internal/engine/state"
 	"github.com/afloat-project/afloat/internal/model/fleet"
 )
@@ -50,9 +51,13 @@ func Paused(h *inventory.HostStatus) *Blocker {
 	return Blocked(KindObserve, `the pause ends, or you run "afloat host resume `+h.Handle()+`"`, "the host is %s", h.Pause).WithCode(reason.HostPaused)
 }
 
-// blind says that a crash of the host might go unseen: no data is no good news.
-func blind(h *inventory.HostStatus) *Blocker {
-	if h.Report.Blind == "" {
+// NotReady returns what keeps a host from every rollout of a target, whatever it needs, or nil. Admission and
+// forecasts both ask it. halted is set if the host may observe only because of the emergency stop, and so keeps its place.
+func NotReady(h *inventory.HostStatus, target *policy.Target, halted bool) *Blocker {
+	if b := OwnerBlocks(h); b != nil && (b.Kind != KindObserve || !halted) {
+		return b
+	}
+	if h.Report.Blind == "" || target.Userspace() { // health checks judge updates and restarts
 		return nil
 	}
 	return Blocked(KindNoData, "crash detection works again", "the agent cannot detect crashes: %s", state.Clip(h.Report.Blind, state.MaxClaim))

@@ -93,10 +93,7 @@ func (e *Terms) Offer(h *inventory.HostStatus, now time.Time) (*Task, *Blocker) 
 	if inventory.Quiet(e.Rollout, h, now) {
 		return nil, Blocked(KindSilent, "the agent reconnects", "offline since %s", humanize.Time(h.Heard.UTC()))
 	}
-	if b := OwnerBlocks(h); b != nil && (b.Kind != KindObserve || !e.Halted(h)) {
-		return nil, b
-	}
-	if b := blind(h); b != nil && !e.Rollout.Policy.Target.Userspace() { // health checks judge updates and restarts
+	if b := NotReady(h, &e.Rollout.Policy.Target, e.Halted(h)); b != nil {
 		return nil, b
 	}
 	if b := Quarantined(e.s, h.ID); b != nil {

@@ -9,14 +9,15 @@ import (
 
 	"github.com/afloat-project/afloat/api"
 	"github.com/afloat-project/afloat/internal/base/reason"
+	"github.com/afloat-project/afloat/internal/engine/eligible"
 	"github.com/afloat-project/afloat/internal/engine/explain"
 	"github.com/afloat-project/afloat/internal/engine/inventory"
 	"github.com/afloat-project/afloat/internal/engine/plan"
 	"github.com/afloat-project/afloat/internal/engine/policy"
 	"github.com/afloat-project/afloat/internal/engine/state"
+	"github.com/afloat-project/afloat/internal/engine/tally"
 	"github.com/afloat-project/afloat/internal/model/fleet"
 	"github.com/afloat-project/afloat/internal/model/wire"
-	"github.com/afloat-project/afloat/internal/server/enrol"
 )
 
 // PlanOf plays a policy ahead on the hosts. takes is how long a host is out, 0 for as long as others were.
@@ -167,9 +168,11 @@ func Concerned(p *policy.Policy, stored []*policy.Limits) string {
 
 // leftOutLines returns why a selected host is not in the forecast, or "" if it is. blocked is false for
 // hosts that may yet take the target by themselves, and for those that no rollout is meant for.
+// It asks the first rules of admission itself, because the server's remedies may be missing.
 func leftOutLines(p *policy.Policy, h api.Host, r api.Remedy) (why string, code reason.Code, blocked bool) {
+	seen := readinessOf(h)
 	switch {
-	case h.Labels[enrol.LabelLockGroup] != "":
+	case eligible.Agentless(seen) != nil:
 		return "no agent: reboots are coordinated through FleetLock", reason.NoAgent, false
 	case h.Report == nil:
 		return "never seen", reason.HostOffline, false
@@ -177,16 +180,24 @@ func leftOutLines(p *policy.Policy, h api.Host, r api.Remedy) (why string, code 
 		return "offline", reason.HostOffline, false
 	case r.Covered:
 		return "", "", false
-	case h.Report.Stopped:
-		return "stopped by the agent's stop file", reason.StopFile, true
-	case h.Mode != api.ModeAct:
-		return "kept in observe mode by the server", reason.ObserveMode, false
-	case h.Report.Mode != api.ModeAct:
-		return "in observe mode", reason.ObserveMode, true
-	case h.Report.Blind != "" && !p.Target.Userspace(): // health checks judge updates and restarts
-		return "cannot detect crashes", reason.CannotDetect, true
 	}
-	return r.Not, reason.Code(r.Code), r.Not != "" && !r.Offline
+	switch b := eligible.NotReady(seen, &p.Target, false); {
+	case b == nil:
+		return r.Not, reason.Code(r.Code), r.Not != "" && !r.Offline
+	case b.Code == reason.ObserveMode && h.Mode != api.ModeAct:
+		return "kept in observe mode by the server", b.Code, false
+	default:
+		return tally.Brief(b, seen), b.Code, true
+	}
+}
+
+// readinessOf returns as much of a host's status as eligible.NotReady needs.
+func readinessOf(h api.Host) *inventory.HostStatus {
+	seen := &inventory.HostStatus{Labels: h.Labels, Mode: fleet.Mode(h.Mode)}
+	if r := h.Report; r != nil {
+		seen.Report = wire.Report{Mode: fleet.Mode(r.Mode), Stopped: r.Stopped, Blind: r.Blind}
+	}
+	return seen
 }
 
 func work(p *policy.Policy, hosts []api.Host, takes time.Duration, took []api.ActionDurations) []plan.Work {
