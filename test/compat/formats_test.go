@@ -211,9 +211,11 @@ func checkFiles(t *testing.T, dir string) {
 }
 
 func TestShardPackages(t *testing.T) {
-	post, err := plan.Decode(fixture(t, "shard-packages-1/post"))
-	check(t, err)
-	compattest.Whole(t, fixture(t, "shard-packages-1/post.json"), post)
+	for _, dir := range compattest.Fixtures(t, "testdata/shard-packages-1") {
+		post, err := plan.Decode(compattest.Read(t, dir, "post"))
+		check(t, err)
+		compattest.Whole(t, compattest.Read(t, dir, "post.json"), post)
+	}
 }
 
 func TestLab(t *testing.T) {

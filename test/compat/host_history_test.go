@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"log/slog"
 	"os"
+	"path/filepath"
 	"reflect"
 	"testing"
 	"time"
@@ -36,13 +37,19 @@ func (f changesFixture) ListUpdateFiles(context.Context, string) (names []store.
 }
 
 func TestHostHistoryFiles(t *testing.T) {
-	fixture := changesFixture{historyFixture{dir: "changes-1"}}
+	for _, path := range compattest.Fixtures(t, "testdata/changes-1") {
+		dir := filepath.Base(path)
+		t.Run(dir, func(t *testing.T) { checkHostHistory(t, changesFixture{historyFixture{dir: dir}}) })
+	}
+}
+
+func checkHostHistory(t *testing.T, fixture changesFixture) {
 	s := hosthistory.New(hosthistory.Config{Files: fixture, Clock: fixture, Log: slog.Default()})
 	check(t, s.Load(t.Context()))
 	data, err := fixture.LoadUpdateFile(t.Context(), "entries.json")
 	check(t, err)
-	var want []api.HistoryEntry
-	check(t, json.Unmarshal(data, &want))
+	want := decode[[]api.HistoryEntry](t, data)
+	compattest.Whole(t, data, want)
 	for i, id := range []fleet.HostID{"h0", "h1"} {
 		got, err := s.Latest(t.Context(), id, 10)
 		if check(t, err); !reflect.DeepEqual(got, want[i:i+1]) || s.Stored(id).Seq != uint64(10+i) {

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/afloat-project/afloat/api"
+	"github.com/afloat-project/afloat/test/compat/compattest"
 )
 
 // The last release in which users of the socket reverted alone, and the first in which they did not.
@@ -90,6 +91,16 @@ func TestSocketRightsOfStoredState(t *testing.T) {
 			g.afloat("access", "tighten", "--socket-users")
 			g.hasRights(false)
 		})
+	}
+}
+
+// TestStoredSocketRights starts today's server on legacy rights that only the store's record of them shows.
+func TestStoredSocketRights(t *testing.T) {
+	for _, dir := range compattest.Fixtures(t, "testdata/socket-rights-1") {
+		g := newGuardedServer(t)
+		g.unpack(filepath.Base(dir) + "/state.tgz")
+		g.runs("today")
+		g.hasRights(true)
 	}
 }
 

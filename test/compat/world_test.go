@@ -8,7 +8,7 @@ import (
 )
 
 // releases are the commits that users may run, oldest first.
-var releases = []string{"dafb397", "5654a0f", "6429702a", "85ca80ef", "2452c9b0"}
+var releases = []string{"dafb397", "5654a0f", "6429702a", "85ca80ef", "2452c9b0", "e6623aac"}
 
 // since returns a release and those after it.
 func since(release string) []string { return releases[slices.Index(releases, release):] }

@@ -120,10 +120,10 @@ func TestAgentUpdate(t *testing.T) {
 	}
 }
 
-// TestReleasedAgentUpdatesPackages runs the unmodified agents of the first and the last release with package
+// TestReleasedAgentUpdatesPackages runs the unmodified agents of the first and the latest releases with package
 // updates, on real apt and today's server. Each agent then installs today's, which reverts itself.
 func TestReleasedAgentUpdatesPackages(t *testing.T) {
-	for _, release := range []string{"6429702a", "2452c9b0"} {
+	for _, release := range []string{"6429702a", "2452c9b0", "e6623aac"} {
 		t.Run(release, func(t *testing.T) { releasedAgentUpdatesPackages(t, release) })
 	}
 }

@@ -9,7 +9,7 @@ import (
 )
 
 // An update of the agent's own package can come with a reboot, after which the new agent reads this file.
-func TestStoredAttempt(t *testing.T) {
+func TestAttemptOfLastRelease(t *testing.T) {
 	for _, dir := range compattest.Fixtures(t, "../../../test/compat/testdata/reboot-attempt") {
 		stored, err := os.ReadFile(filepath.Join(dir, attemptFile))
 		if err != nil {

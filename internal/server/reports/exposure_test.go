@@ -277,7 +277,7 @@ func TestStoreFailures(t *testing.T) {
 	}
 }
 
-func TestStoredSegmentOfVersion1(t *testing.T) {
+func TestSegmentVersion1OfLastRelease(t *testing.T) {
 	file, err := os.ReadFile("../../../test/compat/testdata/exposure-1/segment")
 	if err != nil {
 		t.Fatal(err)
@@ -289,7 +289,7 @@ func TestStoredSegmentOfVersion1(t *testing.T) {
 	w.want(flaw, "a: exposed@0 package@1", "b: exposed@0 live patch@2")
 }
 
-func TestStoredSegmentOfVersion2(t *testing.T) {
+func TestSegmentVersion2OfLastRelease(t *testing.T) {
 	const name = "exposure-0001795226400000000_CVE-2026-1000_000000"
 	file, err := os.ReadFile("../../../test/compat/testdata/exposure-2/" + name)
 	if err != nil {

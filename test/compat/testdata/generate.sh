@@ -25,9 +25,14 @@ fi
 if [ -f "$here/generators/${generator}_test.go" ]; then
   package=${generator%%_*}
   dir=$(find internal -maxdepth 2 -type d -name "$package")
+  if [ ! -d "$dir" ]; then
+    echo "generator $generator needs exactly one package named $package in commit $commit, found: ${dir:-none}" >&2
+    exit 1
+  fi
   rm -f "$dir"/*_test.go
   cp "$here/generators/${generator}_test.go" "$dir/"
   sed "s/^package main/package $package/" "$here/generators/common.go" >"$dir/common_test.go"
+  [ "$package" != kit ] || sed -i 's/\bchecked\b/succeeded/g' "$dir"/*_test.go # the package has that name
   go test -vet=off -count=1 "./$dir"
   exit
 fi
