@@ -7,6 +7,7 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/afloat-project/afloat/api"
 	"github.com/afloat-project/afloat/internal/base/reason"
@@ -66,16 +67,25 @@ func TestPackageState(t *testing.T) {
 	}
 }
 
+// agedPolicies returns the release's list of policies as it must be now. web1 has been in the middle of its
+// update since the fixture was made, so r3 is held until it returns. In a new fixture, r3 may still be running.
+func (w *world) agedPolicies() string {
+	const surelyStuckAfter = 2 * time.Hour // above the time limit of every step
+	policies, running := string(w.read("said/policy")), regexp.MustCompile(`,\s*"state": ?"running"`)
+	if !running.MatchString(policies) {
+		return policies
+	}
+	if started := decode[api.RolloutDetail](w.t, w.read("said/r3")).Started; time.Since(started) < surelyStuckAfter {
+		return running.ReplaceAllString(policies, "")
+	}
+	w.until("r3 to be held", func() bool { return w.rollout("r3").State == api.RolloutHeld })
+	return running.ReplaceAllString(policies, `, "state": "held"`)
+}
+
 func (w *world) continuePackages(agent programs) {
 	https, nats := free(w.t), free(w.t)
 	w.serveAt(https, nats)
-	// web1 has been in the middle of its update since the fixture was made, so r3 is held until it returns.
-	policies := string(w.read("said/policy"))
-	if aged := regexp.MustCompile(`"state": ?"running"`).ReplaceAllString(policies, `"state": "held"`); aged != policies {
-		w.until("r3 to be held", func() bool { return w.rollout("r3").State == api.RolloutHeld })
-		policies = aged
-	}
-	w.prints(policies, "policy", "list")
+	w.prints(w.agedPolicies(), "policy", "list")
 	for _, id := range []string{"r3", "r4"} { // the others retire as the fixture ages
 		old, got := decode[api.RolloutDetail](w.t, w.read("said/"+id)), w.rollout(id)
 		sets, err := json.Marshal(old.PackageSets)
