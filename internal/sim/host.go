@@ -457,7 +457,7 @@ func (h *host) back(s *shard, now time.Duration) {
 	h.boots++
 	h.vendor.boot()
 	if p := h.pkgs; p != nil { // a boot starts a stopped service
-		p.disturbed[ServiceStopped], p.watch.seen = span{}, nil
+		p.disturbed[ServiceStopped], p.watch.Watch = span{}, p.watch.Interrupted()
 	}
 	if release := h.bootKernel(); release != h.kernel.Release {
 		id := kernelOf(release)

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/afloat-project/afloat/internal/agent/converge"
+	"github.com/afloat-project/afloat/internal/agent/evidence"
 	"github.com/afloat-project/afloat/internal/engine/policy"
 	"github.com/afloat-project/afloat/internal/model/bundle"
 	"github.com/afloat-project/afloat/internal/model/shield"
@@ -32,7 +33,8 @@ type machine struct {
 	owner      bool // its owner has taken it out of rotation
 	sent       bool // into the boot that it is in, by order
 
-	rebooted *wire.Rebooted // the last ordered reboot, or nil
+	rebooted *wire.Rebooted        // the last ordered reboot, or nil
+	judged   evidence.Verification // what the probes remember
 }
 
 // never is when what is stuck is over.
@@ -96,11 +98,11 @@ func (h *host) observeMachine(s *shard, o *converge.Observed, now time.Duration)
 	if m.image != "" {
 		o.Image = m.image
 	}
+	o.Update.Patience = evidence.DefaultWithin
+	h.observeWatch(&o.Update)
 	if m.probes != 0 && now >= m.probes {
-		o.Probes, o.Update.Fault, _ = h.verdictOfProbes(s, now)
+		h.observeProbes(s, o, now)
 	}
-	o.Update.Patience = checksWithin
-	h.observeTroubles(&o.Update, now)
 }
 
 // ordered does what an ordered action asks of the world. It says whether to go

@@ -44,9 +44,9 @@ func (r Result) SVG(w io.Writer) error {
 	d.line(0, inkOrange, func(s Sample) float64 { return float64(s.Acting) / hosts })
 	d.legend(0, key{inkBlue, "patched"}, key{inkOrange, "in progress"})
 	d.panel(1, "risk score", func(share float64) string { return strconv.FormatFloat(math.Pow(10, 4*share-1), 'g', 4, 64) })
-	d.level(1, evidence(r.Levels.Hold), fmt.Sprintf("holds at %.0f", r.Levels.Hold))
-	d.level(1, evidence(r.Levels.Revert), fmt.Sprintf("reverts at %.0f", r.Levels.Revert))
-	d.line(1, inkRed, func(s Sample) float64 { return evidence(s.E) })
+	d.level(1, heightOf(r.Levels.Hold), fmt.Sprintf("holds at %.0f", r.Levels.Hold))
+	d.level(1, heightOf(r.Levels.Revert), fmt.Sprintf("reverts at %.0f", r.Levels.Revert))
+	d.line(1, inkRed, func(s Sample) float64 { return heightOf(s.E) })
 	d.panel(2, "capacity", func(share float64) string { return fmt.Sprintf("%.0f %%", share*100) })
 	d.line(2, inkGreen, func(s Sample) float64 { return s.Serving })
 	if len(r.Budgets) > 0 {
@@ -82,8 +82,8 @@ func last(s []Sample) Sample {
 	return s[len(s)-1]
 }
 
-// evidence is the height of E: from 0.1 to 1,000, by its logarithm.
-func evidence(e float64) float64 { return (math.Log10(max(e, 0.1)) + 1) / 4 }
+// heightOf returns the height of E: from 0.1 to 1,000, by its logarithm.
+func heightOf(e float64) float64 { return (math.Log10(max(e, 0.1)) + 1) / 4 }
 
 // short is a number of hosts in few letters.
 func short(n float64) string {

@@ -6,11 +6,13 @@ import (
 	"time"
 
 	"github.com/afloat-project/afloat/internal/agent/converge"
+	"github.com/afloat-project/afloat/internal/agent/evidence"
 	"github.com/afloat-project/afloat/internal/model/packages"
 	"github.com/afloat-project/afloat/internal/model/verdict"
 )
 
-// This file has the truth about what is wrong with a host. watch.go and verify.go decide when its agent sees it.
+// This file has the truth about what is wrong with a host. watch.go and verify.go turn it into
+// observations, which package evidence judges as it does for the real agent.
 
 // Disturbance is something that happens to a host's own service for a while, whatever is installed.
 type Disturbance int
@@ -214,11 +216,12 @@ func (h *host) serviceFailure(since, now time.Duration) (f converge.Fault, faile
 	return converge.Fault{Symptom: verdict.Symptom{Code: verdict.UnitFailed, Unit: h.unit()}, Service: h.unit(), UnitLog: noAnswer}, true
 }
 
-// foreignStop returns the trouble of a service that someone else has stopped since a time.
-func (h *host) foreignStop(since, now time.Duration) (t converge.Trouble, stopped bool) {
-	if p := h.pkgs; p == nil || p.faults.Released || !p.disturbed[ServiceStopped].begunSince(since, now) {
-		return t, false
+// foreignStops returns the stop of the host's own service, if someone else has stopped it since a time.
+func (h *host) foreignStops(since, now time.Duration) []evidence.Stop {
+	p := h.pkgs
+	if p == nil || p.faults.Released || !p.disturbed[ServiceStopped].begunSince(since, now) {
+		return nil
 	}
-	t.Detail, t.Fault.Symptom = "unit "+h.unit()+" was stopped by someone else", verdict.Symptom{Code: verdict.UnitStopped, Unit: h.unit()}
-	return t, true
+	// A stop in the same instant as a step of the agent counts as the later of the two.
+	return []evidence.Stop{{Unit: h.unit(), Age: now - p.disturbed[ServiceStopped].from - 1, Requested: true}}
 }

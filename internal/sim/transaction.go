@@ -37,6 +37,11 @@ func (p *hostPackages) transaction(nonce string) *transaction {
 	return &p.transactions[slices.IndexFunc(p.transactions, func(t transaction) bool { return t.nonce == nonce })]
 }
 
+// planOf returns the plan of an installed set. An undone one is kept until the next installation.
+func (p *hostPackages) planOf(set converge.InstalledSet) *converge.Plan {
+	return p.transaction(set.Nonce).plan
+}
+
 // hasSet reports whether the host has a package that the rollout installed.
 func (h *host) hasSet(r *rollout.Rollout) bool {
 	return h.pkgs != nil && r != nil && slices.ContainsFunc(h.pkgs.transactions, func(t transaction) bool { return t.rollout == r.ID && t.applied() })

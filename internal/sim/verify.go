@@ -4,79 +4,94 @@ import (
 	"time"
 
 	"github.com/afloat-project/afloat/internal/agent/converge"
+	"github.com/afloat-project/afloat/internal/agent/evidence"
 	"github.com/afloat-project/afloat/internal/model/verdict"
 )
 
-const (
-	// checksWithin is the agent's default time limit for health checks.
-	checksWithin = 5 * time.Minute
-	// revertGrace is how long failing checks of a policy keep a reverted host out of rotation.
-	revertGrace = time.Minute
-)
+// probeEvery is how often a virtual host repeats health checks that have no result yet.
+const probeEvery = 30 * time.Second
 
-// probe carries out a Probe, and reports whether its result is known.
+// settings returns those of the host's agent.
+func (h *host) settings() evidence.Settings {
+	return evidence.Settings{Within: evidence.DefaultWithin, Proven: converge.DefaultLimits().Proven, Drains: true}
+}
+
+// probe carries out a Probe, and reports whether to go on at once.
 func (h *host) probe(s *shard, now time.Duration) bool {
 	m := h.m
 	if m.probes == 0 {
-		m.probes, m.passed = now+h.about(s, h.group.takes.verify), false
+		m.probes, m.passed, m.judged = now+h.about(s, h.group.takes.verify), false, evidence.Verification{}
 		m.sick = s.hit("probe-fails", h) || h.broken(m.probes)
 		s.schedule(m.probes, h, evWake)
 	}
 	if now < m.probes {
 		return false
 	}
-	p, _, givesUp := h.verdictOfProbes(s, now)
-	if !p.Known && givesUp != never {
-		h.wake(s, givesUp)
+	e, _ := h.examine(s, now)
+	before := m.judged
+	result, judged := before.Judge(e, &h.j, h.settings())
+	m.judged = judged
+	if result.Known || judged != before { // the agent looks again within moments
+		return true
 	}
-	return p.Known
+	h.wake(s, nextTick(m.probes, probeEvery, now))
+	return false
 }
 
-// verdictOfProbes returns the result of the health checks after an action, which must have run once. While it is
-// not known, the agent repeats them until givesUp. Failures that cannot end by themselves count at once, to save events.
-func (h *host) verdictOfProbes(s *shard, now time.Duration) (p converge.Probes, f converge.Fault, givesUp time.Duration) {
-	m, u, of := h.m, h.j.Update, &h.j.ActionChecks
-	switch {
-	case m.passed:
-		return converge.Probes{Known: true}, f, 0
-	case m.sick:
-		f = faultOf("", false)
-		if all := h.breakage(now); len(all) > 0 {
-			f = all[0]
-		}
-		return converge.Probes{Known: true, Failed: noAnswer, Excused: m.sickBefore, Symptom: f.Symptom}, f, 0
+// nextTick returns the first time after now that is a whole number of intervals from a start.
+func nextTick(start, every, now time.Duration) time.Duration {
+	return start + ((now-start)/every+1)*every
+}
+
+// observeProbes adds the result that the health checks would have now. They must have run once.
+func (h *host) observeProbes(s *shard, o *converge.Observed, now time.Duration) {
+	if h.m.passed {
+		o.Probes.Known = true
+		return
 	}
+	e, fault := h.examine(s, now)
+	result, _ := h.m.judged.Judge(e, &h.j, h.settings())
+	o.Probes, o.Update.Troubles = result.Probes, append(o.Update.Troubles, result.Outside...)
+	if result.Failed != "" {
+		fault.Symptom, fault.After, fault.Disturbed = result.Symptom, result.After, result.Disturbed
+		o.Update.Fault = fault
+	}
+}
+
+// examine returns what the health checks see after an action, and the evidence about a failure.
+// A failure that cannot end by itself is seen as final, like a failed unit, which saves events.
+func (h *host) examine(s *shard, now time.Duration) (e evidence.Examination, fault converge.Fault) {
+	m, u, checks := h.m, h.j.Update, h.j.ActionChecks
+	e.Began, e.Now = h.clock(m.probes), h.clock(now)
 	baseline := m.began
 	if u.Active() && h.pkgs != nil { // an undo compares with the time before the update
 		baseline = min(baseline, h.pkgs.transaction(u.Of.Nonce).began)
+		e.Stops = h.foreignStops(m.began, now)
+		e.Jobs, e.OtherChecksFail = e.Stops, func() bool { return false } // all checks are of the host's own service
 	}
-	if f, failed := h.serviceFailure(baseline, now); failed {
-		_, byAction := h.serviceFailure(m.began, now)
-		f.KnockedOver = []string{f.Service}
-		return converge.Probes{Known: true, Failed: noAnswer, Excused: !byAction, Symptom: f.Symptom}, f, 0
-	}
-	if len(of.Checks) == 0 || !h.failsChecks(s, now) {
-		return converge.Probes{Known: true}, f, 0
-	}
-	failure := of.Checks[0].Failure(checkFails)
-	_, stopped := h.foreignStop(m.began, now)
-	switch givesUp = m.probes; {
-	case of.Reverting:
-		givesUp += revertGrace
-	case !h.disturbed(s, now):
-	case !u.Active():
-		givesUp += checksWithin
-	case stopped: // a drained host never returns to rotation while its checks fail
-		givesUp = never
-	default:
-		givesUp += u.VerifyWithin(checksWithin)
-	}
+	failure, serviceFailed := h.serviceFailure(baseline, now)
 	switch {
-	case now < givesUp:
-		return converge.Probes{Lacking: failure}, f, givesUp
-	case of.Reverting:
-		return converge.Probes{Known: true, Forgiven: true}, f, 0
+	case m.sick:
+		fault = faultOf("", false)
+		if all := h.breakage(now); len(all) > 0 {
+			fault = all[0]
+		}
+		e.Wrong, e.Touched, e.Final, e.UnhealthyBefore = observationOf(fault), []string{fault.Service}, true, m.sickBefore
+	case serviceFailed:
+		_, byAction := h.serviceFailure(m.began, now)
+		fault = failure
+		fault.KnockedOver = []string{fault.Service}
+		e.Wrong, e.Touched, e.Final, e.UnhealthyBefore = observationOf(fault), []string{fault.Service}, true, !byAction
+	case len(checks.Checks) > 0 && h.failsChecks(s, now):
+		e.Forgiven = h.settings().Forgives(checks, now-m.probes)
+		if !e.Forgiven {
+			e.Wrong = verdict.Observe(verdict.PolicyCheck, "", checks.Checks[0].Failure(checkFails))
+			e.Final = !checks.Reverting && !h.disturbed(s, now)
+		}
 	}
-	f.Symptom.Code = verdict.PolicyCheck
-	return converge.Probes{Known: true, Failed: failure, Symptom: f.Symptom}, f, 0
+	return e, fault
+}
+
+func observationOf(f converge.Fault) []verdict.Observation {
+	return verdict.Observe(f.Symptom.Code, f.Symptom.Unit, noAnswer)
 }

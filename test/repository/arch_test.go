@@ -30,7 +30,7 @@ func TestMain(m *testing.M) {
 var allowedImports = map[string][]string{
 	"cli":     {"api", "examples", "lab", "sim", "server", "agent", "builder", "engine", "host", "model", "base"},
 	"lab":     {"api", "examples", "server/replace", "builder", "model", "base"},
-	"sim":     {"agent/converge", "engine", "model", "base"},
+	"sim":     {"agent/converge", "agent/evidence", "engine", "model", "base"},
 	"server":  {"api", "engine", "host", "model", "base"},
 	"agent":   {"host", "model", "base"},
 	"builder": {"model", "base"},
@@ -42,7 +42,7 @@ var allowedImports = map[string][]string{
 
 // pure lists the groups and packages that only compute. They import only each other and api's types.
 var pure = []string{
-	"api", "engine", "model", "agent/converge", "server/remedy", "server/attention", "server/standing",
+	"api", "engine", "model", "agent/converge", "agent/evidence", "server/remedy", "server/attention", "server/standing",
 	"base/dedup", "base/heap", "base/humanize", "base/lazy", "base/reason", "base/nearest", "base/ordering", "base/quota", "base/syntax",
 	"builder/elfdiff", "builder/ledger", "builder/lifetime", "builder/opstable", "builder/patch", "builder/proof", "builder/risk",
 }

@@ -67,6 +67,11 @@ func (h Host) Update(ctx context.Context, req Request) (*Run, error) {
 
 func (r *runner) drained() bool { return r.journal().Turning != converge.TurningNot }
 
+// mayGoOn reports whether the host is healthy and the run has not failed, so that it may risk a further change.
+func (r *runner) mayGoOn() bool {
+	return !r.drained() && r.run.Outcome != Failed && r.run.Outcome != Broken
+}
+
 func (r Rules) withoutReboot() Rules {
 	r.Reboot = false
 	return r
@@ -150,10 +155,9 @@ func (r *runner) installOrder(set *packages.Set) order {
 
 // retry tries suspects while the host is healthy, and then the updates that were left out for lack of them.
 func (r *runner) retry(ctx context.Context, req Request, tries [][]update.Block) error {
-	healthy := func() bool { return !r.drained() && r.run.Outcome != Failed && r.run.Outcome != Broken }
 	installed := len(r.run.Installed)
 	for _, suspects := range tries {
-		if !healthy() {
+		if !r.mayGoOn() {
 			return nil
 		}
 		if err := r.trySuspects(ctx, req, suspects); err != nil {
@@ -161,7 +165,7 @@ func (r *runner) retry(ctx context.Context, req Request, tries [][]update.Block)
 		}
 	}
 	unresolved := func(l packages.LeftOut) bool { return l.Code == reason.PackageUnresolved }
-	if !healthy() || len(r.run.Installed) == installed || !slices.ContainsFunc(r.run.LeftOut, unresolved) {
+	if !r.mayGoOn() || len(r.run.Installed) == installed || !slices.ContainsFunc(r.run.LeftOut, unresolved) {
 		return nil
 	}
 	req.Refresh = false
@@ -175,7 +179,7 @@ func (r *runner) retry(ctx context.Context, req Request, tries [][]update.Block)
 
 // rebootIfDue does the reboot that earlier updates still need. A run that has rebooted does not do so again.
 func (r *runner) rebootIfDue(ctx context.Context) error {
-	if !r.run.Rules.Reboot || r.run.Rebooted || r.drained() || r.run.Outcome == Failed || r.run.Outcome == Broken {
+	if !r.run.Rules.Reboot || r.run.Rebooted || !r.mayGoOn() {
 		return nil
 	}
 	if !r.rebootDue(ctx).NeedsReboot() {

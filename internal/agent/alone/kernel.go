@@ -59,7 +59,8 @@ func rebootReasons(p wire.Pending) (reasons []string) {
 func (r *runner) armKernel(ctx context.Context, release string) error {
 	j := r.journal()
 	setsDefault := slices.ContainsFunc(j.Installed, func(s converge.InstalledSet) bool { return s.Kernel != "" })
-	if release == "" || !setsDefault || r.Joined || r.Boots == nil {
+	choosesKernel := setsDefault && !r.Joined && r.Boots != nil
+	if release == "" || !choosesKernel {
 		return nil
 	}
 	running, err := r.Machine.Kernel()

@@ -81,7 +81,8 @@ func (r *runner) takeServices(u *converge.Update) {
 
 // accuses reports whether a host has failed with some updates, so that they are suspects at least.
 func accuses(l packages.LeftOut) bool {
-	failed := packages.Culprit(l.Code) || l.Code == reason.PackageSuspected || l.Code == reason.RevertFailed || l.Code == reason.RuleHostDown
+	undoDidNotHelp := l.Code == reason.RevertFailed || l.Code == reason.RuleHostDown
+	failed := packages.Culprit(l.Code) || l.Code == reason.PackageSuspected || undoDidNotHelp
 	return failed && l.Evidence.Verdict() != verdict.NotInvolved
 }
 

@@ -27,8 +27,9 @@ func (h *Executor) checkAfterRevert(ctx context.Context, a converge.Action) {
 	r, j := h.hands.afterRevert, &h.Journal.State
 	d := j.Desired
 	patches := d.Action == wire.ActionLive || d.Action == wire.ActionVendor
-	if a.Kind != converge.Wait || a.Phase != wire.PhaseFailed || !patches || r.generation == d.Generation || h.hands.checks == nil || h.daemon == nil ||
-		a.Code != reason.RuleUpdateUnhealthy {
+	revertedAsUnhealthy := a.Kind == converge.Wait && a.Phase == wire.PhaseFailed && a.Code == reason.RuleUpdateUnhealthy
+	needsLook := patches && revertedAsUnhealthy && r.generation != d.Generation
+	if !needsLook || !h.checksHealth() {
 		return
 	}
 	r.generation = d.Generation

@@ -256,7 +256,9 @@ func (h *Executor) finishSoftReboot(ctx context.Context, try attempt) error {
 		return cmp.Or(err, errors.New("systemd did not restart user space"))
 	}
 	p, _, err := h.pending(ctx)
-	if way, _ := wire.ShortestWay(p, nil); err == nil && way == wire.BootSoft && len(p.Restart) == 0 && len(p.Reboot) > 0 {
+	way, _ := wire.ShortestWay(p, nil)
+	requestIsMet := way == wire.BootSoft && len(p.Restart) == 0 && len(p.Reboot) > 0
+	if err == nil && requestIsMet {
 		if err = h.hands.Boots.ClearRebootRequest(ctx); err == nil {
 			p, _, err = h.pending(ctx)
 		}

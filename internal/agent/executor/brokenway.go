@@ -70,9 +70,20 @@ func (h *Executor) judgeWay() error {
 	return h.storeAttempt(a)
 }
 
+// hasBrokenWay reports whether a short way to reboot has failed on this host.
+func (h *Executor) hasBrokenWay() bool {
+	return h.brokenWay(wire.BootKexec) != nil || h.brokenWay(wire.BootSoft) != nil
+}
+
 // wasReset reports whether the boot with an ID came through the firmware although the attempt took a short way.
 func (h *Executor) wasReset(a attempt, bootID string) bool {
-	return a.Boot != bootID && (a.Way == wire.BootSoft && !a.Done || a.Way == wire.BootKexec && h.hands.Boots.StartedByLoader())
+	if a.Boot == bootID {
+		return false
+	}
+	if a.Way == wire.BootKexec {
+		return h.hands.Boots.StartedByLoader()
+	}
+	return a.Way == wire.BootSoft && !a.Done // a soft reboot keeps the boot's ID
 }
 
 // recordWay stores the success or failure of an attempt's short way. Repeating it counts no second failure.

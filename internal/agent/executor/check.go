@@ -188,7 +188,8 @@ func (h *Executor) testBootLoader(ctx context.Context) (status, detail string) {
 		_, err = h.hands.Boots.Prepare(ctx, running.Release, running)
 	}
 	w, ways := h.BootWays(ctx, running.Release)
-	if err == nil && (w.Kexec && !w.HangReset || h.brokenWay(wire.BootKexec) != nil || h.brokenWay(wire.BootSoft) != nil) {
+	kexecMayHang := w.Kexec && !w.HangReset
+	if err == nil && (kexecMayHang || h.hasBrokenWay()) {
 		return wire.CheckWarning, "reboots through the firmware are available; " + ways
 	}
 	return outcome(err, "the boot loader can try a kernel once, and fall back to the running one; "+ways)

@@ -72,7 +72,9 @@ func (h *Executor) prepareComparison(ctx context.Context, nonce string, j *conve
 		return h.storeComparison(kept)
 	}
 	c := h.hands.prepared.comparison
-	if c == nil || c.Orders[0] != nonce || !out && time.Since(c.taken) > baselineHolds {
+	ofOrder := c != nil && c.Orders[0] == nonce
+	usable := ofOrder && (out || time.Since(c.taken) <= baselineHolds) // a drained host cannot take a better one
+	if !usable {
 		c = h.takeComparison(ctx, nonce, j, touched)
 		h.hands.prepared.comparison = c
 	}
@@ -95,7 +97,8 @@ func (h *Executor) prepareComparison(ctx context.Context, nonce string, j *conve
 // keepsComparison reports whether the host is not as it should be, so that its present state must not become the baseline.
 func keepsComparison(j *converge.Journal) bool {
 	u := j.Update
-	undoesFailure := u != nil && u.Step == converge.StepFailed && j.Desired.Packages.Undo && j.Desired.Packages.Set == u.Of.Set
+	failed := u != nil && u.Step == converge.StepFailed
+	undoesFailure := failed && j.Desired.Packages.Undo && j.Desired.Packages.Set == u.Of.Set
 	return undoesFailure || j.StillDown()
 }
 
@@ -184,11 +187,10 @@ func (d *damage) noteUnmounted(e compare.Entry) bool {
 	return e.Kind == compare.Mount
 }
 
-// settled reports whether waiting would not help, given how long the checks have failed and their limit.
+// unlikelyToReturn reports whether something is lost that is rarely just late.
 // A service may take long to open its port, and after a boot anything may be late.
-func (d damage) settled(failing, within time.Duration) bool {
-	awaited := d.rebooted || !slices.ContainsFunc(d.lost, func(e compare.Entry) bool { return e.Kind != compare.Listener })
-	return len(d.crashed) > 0 || !awaited && failing > within/10
+func (d damage) unlikelyToReturn() bool {
+	return !d.rebooted && slices.ContainsFunc(d.lost, func(e compare.Entry) bool { return e.Kind != compare.Listener })
 }
 
 // scope is what a look compares.
@@ -215,7 +217,8 @@ func (s scope) counts(e compare.Entry) bool {
 	case !s.inRotation, slices.Contains(s.lost, e):
 		return true
 	}
-	return e.Kind == compare.Listener && slices.Contains(s.restarted, e.Unit) && (e.Supervised || !s.stable)
+	ofRestartedService := e.Kind == compare.Listener && slices.Contains(s.restarted, e.Unit)
+	return ofRestartedService && (e.Supervised || !s.stable)
 }
 
 // compareWith returns what the host has lost since the last action began. It may run beside Step, given a copy of the journal.
@@ -291,7 +294,8 @@ func (h *Executor) newCrashes(ctx context.Context, c *comparison, s scope, unaff
 	}
 	for _, key := range slices.Sorted(maps.Keys(crashes)) {
 		name, n, within := probe.CrashedUnit(key), len(crashes[key]), time.Since(s.crashesSince)
-		if c.Crashes[key].exceeded(n, within) && c.Crashes[name].exceeded(n, within) && !slices.Contains(units, name) && !slices.Contains(s.ignored, name) {
+		crashesMore := c.Crashes[key].exceeded(n, within) && c.Crashes[name].exceeded(n, within)
+		if crashesMore && !slices.Contains(units, name) && !slices.Contains(s.ignored, name) {
 			units = append(units, name)
 			wrong = append(wrong, verdict.Observe(verdict.UnitCrashes, name, fmt.Sprintf("processes of unit %s crashed %d times since the change", name, n))...)
 		}

@@ -46,10 +46,13 @@ func (h *Executor) releaseImage(ctx context.Context, next converge.Kind) {
 	}
 	defer r.slot.Unlock()
 	advancing := slices.Contains([]converge.Kind{converge.Note, converge.Prepare, converge.Check, converge.Leave, converge.Perform}, next)
-	switch {
-	case advancing && r.loadedFor != "" && r.loadedFor == h.Journal.State.Desired.Nonce && time.Since(r.loadedAt) < imageHolds:
-	case r.started && (ctx.Err() != nil || h.machine.Going(ctx) != ""):
-	case time.Now().After(r.unloadAfter):
+	forThisOrder := r.loadedFor != "" && r.loadedFor == h.Journal.State.Desired.Nonce
+	aboutToBoot := advancing && forThisOrder && time.Since(r.loadedAt) < imageHolds
+	if aboutToBoot {
+		return
+	}
+	booting := r.started && (ctx.Err() != nil || h.machine.Going(ctx) != "")
+	if !booting && time.Now().After(r.unloadAfter) {
 		h.unloadImage(ctx)
 	}
 }

@@ -56,7 +56,8 @@ func (h *Executor) Observe(j converge.Journal) (converge.Observed, time.Duration
 	patchesErr, modulesErr := read(&o.Patches, h.patches), read(&modules, h.kernel.Modules)
 	// A kernel without live patching has no patches, and can still be updated and rebooted.
 	// If the journal has a patch in this boot, the kernel does support them and its files are hidden.
-	if errors.Is(patchesErr, livepatch.ErrUnsupported) && (j.Boot != o.Boot || len(j.Loaded) == 0 && j.Open == nil) {
+	patchedInThisBoot := j.Boot == o.Boot && (len(j.Loaded) > 0 || j.Open != nil)
+	if errors.Is(patchesErr, livepatch.ErrUnsupported) && !patchedInThisBoot {
 		patchesErr = nil
 		if errors.Is(modulesErr, livepatch.ErrUnsupported) {
 			modulesErr = nil
@@ -176,7 +177,8 @@ func (h *Executor) tasks(patches []converge.Patch) ([]converge.Task, error) {
 	return out, nil
 }
 
-// stopped says whether the owner halts the agent. Doubt counts as yes (law 3).
+// stopped reports whether the stop file exists. If that cannot be read, the error holds all actions, because the
+// administrator may have stopped the agent.
 func (h *Executor) stopped() (bool, error) {
 	_, err := os.Lstat(h.stop)
 	if errors.Is(err, fs.ErrNotExist) {

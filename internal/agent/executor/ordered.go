@@ -7,6 +7,7 @@ import (
 
 	"github.com/afloat-project/afloat/internal/agent/converge"
 	"github.com/afloat-project/afloat/internal/agent/disk"
+	"github.com/afloat-project/afloat/internal/agent/evidence"
 	"github.com/afloat-project/afloat/internal/agent/update"
 	"github.com/afloat-project/afloat/internal/host/boot"
 	"github.com/afloat-project/afloat/internal/host/drain"
@@ -146,7 +147,7 @@ func newHands(o Options) hands {
 		o.Rotation = drain.New(o.Config, o.State)
 	}
 	if o.VerifyWithin == 0 {
-		o.VerifyWithin = verifyWithin
+		o.VerifyWithin = evidence.DefaultWithin
 	}
 	h := hands{Drivers: o.Drivers, checks: o.Checks, within: o.VerifyWithin, shields: shields{host: o.Modprobe}, updating: &updating{},
 		prepared: &preparedReboot{}, rebooting: &rebooting{}, startup: newStartup(), afterRevert: &afterRevert{}}

@@ -11,9 +11,8 @@ import (
 
 // These divide the setting verify-within. The comments give the result for its default.
 const (
-	checkGraceShare  = 20  // 30 s: how long a check must fail to count, and how long a pass counts
-	checkRetryShare  = 200 // 3 s: the pause after a failure
-	revertGraceShare = 10  // 1 min: how long failing checks keep a reverted host out of rotation
+	checkGraceShare = 20  // 30 s: how long a check must fail to count, and how long a pass counts
+	checkRetryShare = 200 // 3 s: the pause after a failure
 )
 
 // PolicyChecks returns whether the agent runs the checks of policies.
@@ -74,7 +73,7 @@ func (h *Executor) drainStoppedUnits() bool {
 func (h *Executor) failingAfterAction(ctx context.Context, probingFor time.Duration) (failing []string, forgiven bool) {
 	of := h.Journal.State.ActionChecks
 	failing = h.failingChecks(ctx, of.Checks)
-	if len(failing) > 0 && of.Reverting && probingFor >= h.hands.within/revertGraceShare {
+	if len(failing) > 0 && h.watchSettings().Forgives(of, probingFor) {
 		h.log.Warn("the policy's checks still fail, as before the change", "checks", failing)
 		return nil, true
 	}

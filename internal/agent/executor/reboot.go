@@ -37,7 +37,8 @@ type baselineFor struct {
 // isRecent reports whether a baseline belongs to an order and is younger than limit.
 func (h *Executor) isRecent(b *baselineFor, nonce string, limit time.Duration) bool {
 	now, err := h.machine.Uptime()
-	return b != nil && err == nil && b.nonce == nonce && now-b.at < limit
+	ofOrder := b != nil && b.nonce == nonce
+	return ofOrder && err == nil && now-b.at < limit
 }
 
 func (h *Executor) prepareKernel(ctx context.Context, a converge.Action, _ bool) (release string, err error) {

@@ -42,7 +42,8 @@ func (h *Executor) Drains() bool {
 		return true
 	}
 	c, _ := rotation.Config() // a broken file drains nothing
-	return len(c.Servers) > 0 || c.HealthURL != nil || len(c.Units) > 0 || c.Provider != ""
+	leavesLoadBalancer := len(c.Servers) > 0 || c.HealthURL != nil || c.Provider != ""
+	return leavesLoadBalancer || len(c.Units) > 0
 }
 
 // stoppedByDrain returns the units that a drain stops, and the return starts again.

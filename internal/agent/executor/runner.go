@@ -59,7 +59,9 @@ func (h *Executor) forgetChecks() {
 func (h *Executor) drainObstacle(ctx context.Context, a converge.Action, out bool) error {
 	rotation, checkable := h.hands.Rotation.(*drain.Rotation)
 	undoes := a.Update != nil && a.Update.Order.Undo
-	if !h.runner || !checkable || out || undoes || a.Phase != wire.PhaseWaiting {
+	aboutToDrain := !out && a.Phase == wire.PhaseWaiting
+	mustAsk := h.runner && aboutToDrain && !undoes
+	if !mustAsk || !checkable {
 		return nil
 	}
 	_, err := rotation.Check(ctx)

@@ -14,6 +14,7 @@ import (
 
 	"github.com/afloat-project/afloat/internal/agent/converge"
 	"github.com/afloat-project/afloat/internal/agent/disk"
+	"github.com/afloat-project/afloat/internal/agent/evidence"
 	"github.com/afloat-project/afloat/internal/agent/update"
 	"github.com/afloat-project/afloat/internal/base/humanize"
 	"github.com/afloat-project/afloat/internal/base/reason"
@@ -45,19 +46,14 @@ type updating struct {
 type verification struct {
 	round   update.Settling
 	failing *update.Trouble // what they last found wrong with a service, if anything
-	// last is the first symptom of their last look, and lastSince the CLOCK_BOOTTIME since which it has been.
-	last      verdict.Symptom
-	lastSince time.Duration
-	downs     update.Downs
+	judged  evidence.Verification
+	downs   update.Downs
 	// stops are the foreign stops since the action began, and touched the services that the action restarts.
 	stops []update.Stop
 	// jobs are those stops, and the ones from shortly before.
 	jobs    []update.Stop
 	touched []string
 	outside []converge.Trouble
-	// awaited is the CLOCK_BOOTTIME until which they have waited for the end of a foreign stop, of which there were awaitedJobs.
-	awaited     time.Duration
-	awaitedJobs int
 }
 
 // updateStep runs beside the agent's loop, which keeps reporting and taking orders.
@@ -81,7 +77,8 @@ var errUnhealthyBefore = errors.New("the host is unhealthy before the update")
 
 // OfferPackages hands over the set that came with a verified order.
 func (h *Executor) OfferPackages(d wire.Desired, set *packages.Set) error {
-	if set == nil || h.hands.Packages == nil || d.Action != wire.ActionPackages || d.Packages.Undo {
+	installs := d.Action == wire.ActionPackages && !d.Packages.Undo
+	if !installs || set == nil || h.hands.Packages == nil {
 		return nil
 	}
 	fresh, err := h.hands.Packages.Offer(set, d.Packages)
@@ -93,7 +90,10 @@ func (h *Executor) OfferPackages(d wire.Desired, set *packages.Set) error {
 
 // ExpectPackages starts the download of a set that may be ordered soon, unless the host only observes.
 func (h *Executor) ExpectPackages(d wire.Desired, set *packages.Set) {
-	if set != nil && h.hands.Packages != nil && converge.Mode(d, h.ceiling) == fleet.ModeAct && !h.Stopped() {
+	if set == nil || h.hands.Packages == nil {
+		return
+	}
+	if mayAct := converge.Mode(d, h.ceiling) == fleet.ModeAct && !h.Stopped(); mayAct {
 		h.hands.Packages.Expect(set)
 	}
 }
@@ -116,18 +116,38 @@ func (h *Executor) lookAtPackages(ctx context.Context) bool {
 	status := &h.hands.seen.update
 	status.Patience, status.Undrainable = h.hands.within, !u.leaving.IsZero() && time.Since(u.leaving) > h.hands.within
 	ordered := j.Desired.Action == wire.ActionPackages && !slices.Contains(j.Nonces, j.Desired.Nonce)
-	p.Reserve(j.Update.Active() || ordered && (h.hands.preparing != nil || j.Turning == converge.TurningOut))
-	status.Listing = h.daemon != nil && (p.ListOutdated() || p.Pending().Digest == "" && p.Pending().Error == "")
+	aboutToBegin := ordered && (h.hands.preparing != nil || j.Turning == converge.TurningOut)
+	p.Reserve(j.Update.Active() || aboutToBegin)
+	status.Listing = h.daemon != nil && awaitsList(p)
 	h.watchUpdate(ctx)
-	if done := j.Update; done != nil && done.Nonce != u.tidied && done.Of.Kernel != "" && !done.Undo && p.Enabled &&
-		(done.Step == converge.StepDone || done.Step == converge.StepWatch && !j.Watching()) && converge.Mode(j.Desired, h.ceiling) == fleet.ModeAct {
-		u.tidied = done.Nonce
+	mayAct := p.Enabled && converge.Mode(j.Desired, h.ceiling) == fleet.ModeAct
+	if mayAct && keptNewKernel(&j) && j.Update.Nonce != u.tidied {
+		u.tidied = j.Update.Nonce
 		// Until the new kernel runs, the running one may still be reverted to the one before it.
-		if running, err := h.machine.Kernel(); err == nil && running.Release == done.Of.Kernel {
+		if running, err := h.machine.Kernel(); err == nil && running.Release == j.Update.Of.Kernel {
 			p.TidyKernels(j.Installed)
 		}
 	}
 	return p.Enabled
+}
+
+// awaitsList reports whether the list of pending updates is outdated, or has not been tried yet.
+func awaitsList(p *update.Updater) bool {
+	if p.ListOutdated() {
+		return true
+	}
+	pending := p.Pending()
+	return pending.Digest == "" && pending.Error == ""
+}
+
+// keptNewKernel reports whether the last update has installed a kernel, and is past its soak.
+func keptNewKernel(j *converge.Journal) bool {
+	u := j.Update
+	if u == nil || u.Undo || u.Of.Kernel == "" {
+		return false
+	}
+	soakAbandoned := u.Step == converge.StepWatch && !j.Watching()
+	return u.Step == converge.StepDone || soakAbandoned
 }
 
 // prepareUpdate does in rotation all that can be done there. It also returns the action whose objections apply.
@@ -145,7 +165,8 @@ func (h *Executor) prepareUpdate(ctx context.Context, a converge.Action, j *conv
 		}
 	} else {
 		p, err = h.hands.Packages.Prepare(ctx, a.Nonce, order, running.Release, a.Update.Installed)
-		reboots = order.Then == packages.ThenReboot || converge.MayReboot(order.Then) && p.Kernel != ""
+		bootsNewKernel := converge.MayReboot(order.Then) && p.Kernel != ""
+		reboots = order.Then == packages.ThenReboot || bootsNewKernel
 	}
 	if like = wire.ActionPackages; err != nil || p.Nothing {
 		return p, like, err
@@ -313,7 +334,9 @@ func (h *Executor) stepFault(ctx context.Context, j *converge.Journal, x *conver
 		f.Symptom = verdict.Symptom{Code: verdict.ConfigFails, Unit: failed[0].Unit}
 		return f, err
 	}
-	if _, ofHook := errors.AsType[*converge.HookError](err); ofHook || p == nil || u.Step != converge.StepChange || errors.Is(err, boot.ErrForNow) {
+	_, ofHook := errors.AsType[*converge.HookError](err)
+	ofPackageManager := p != nil && u.Step == converge.StepChange && !ofHook
+	if !ofPackageManager || errors.Is(err, boot.ErrForNow) {
 		return converge.Fault{}, err
 	}
 	f, err := p.ChangeFault(u.Of, err)
@@ -321,7 +344,8 @@ func (h *Executor) stepFault(ctx context.Context, j *converge.Journal, x *conver
 	// A package's script fails if its service does not start. Another service may have failed for any reason.
 	_, scope := h.scopeOf(j)
 	i := slices.IndexFunc(downs.Failed, func(t *update.Trouble) bool { return slices.Contains(scope.Touched, t.Service) })
-	if u.Undo || u.Cuts > 0 || f.Symptom.Code != verdict.ScriptFailed || i < 0 {
+	newScriptFailed := !u.Undo && u.Cuts == 0 && f.Symptom.Code == verdict.ScriptFailed
+	if !newScriptFailed || i < 0 {
 		return f, err
 	}
 	down := downs.Failed[i]
@@ -428,7 +452,7 @@ func (h *Executor) verifyUpdate(ctx context.Context, action converge.OrderedActi
 }
 
 // probeFault returns the evidence about health checks that an update has failed.
-func (h *Executor) probeFault(ctx context.Context, symptom verdict.Symptom) (f converge.Fault) {
+func (h *Executor) probeFault(ctx context.Context, r evidence.Result) (f converge.Fault) {
 	p, u, of := h.hands.Packages, h.hands.updating, h.Journal.State.Update.Of
 	switch d := h.hands.damage; {
 	case p == nil:
@@ -442,9 +466,8 @@ func (h *Executor) probeFault(ctx context.Context, symptom verdict.Symptom) (f c
 			f.Service = "" // it runs, and need not be safe to restart
 		}
 	}
-	f.Symptom, f.KnockedOver, f.After = symptom, u.downs.KnockedOver(), u.lastSince-h.hands.probing
-	f.Disturbed = len(u.stops) > 0 || u.downs.Lacks(symptom.Unit, u.jobs)
-	if symptom.Code == verdict.NetworkLost && p != nil {
+	f.Symptom, f.After, f.Disturbed, f.KnockedOver = r.Symptom, r.After, r.Disturbed, u.downs.KnockedOver()
+	if r.Symptom.Code == verdict.NetworkLost && p != nil {
 		for _, name := range slices.Sorted(maps.Keys(u.round.Restarts)) {
 			if service := p.ServiceFault(ctx, of, name); !slices.ContainsFunc(service.Libraries, packages.DataStoreProgram) {
 				f.Owners = append(f.Owners, service.Owners...)

@@ -11,11 +11,10 @@ import (
 	"time"
 
 	"github.com/afloat-project/afloat/internal/agent/converge"
+	"github.com/afloat-project/afloat/internal/agent/evidence"
 	"github.com/afloat-project/afloat/internal/agent/update"
 	"github.com/afloat-project/afloat/internal/base/safefile"
 	"github.com/afloat-project/afloat/internal/host/compare"
-	"github.com/afloat-project/afloat/internal/model/packages"
-	"github.com/afloat-project/afloat/internal/model/verdict"
 )
 
 // troublesFile keeps the troubles of a watch period, so that a restart of the agent does not look like a recovery.
@@ -32,23 +31,17 @@ type updateWatch struct {
 
 // watchState is what the rounds have found. Each round works on a copy.
 type watchState struct {
-	// After is the nonce of the last package order, and Since when the host was back from it.
-	After string    `json:"after"`
+	evidence.Watch
+	// Since is when the host was back from the last package order.
 	Since time.Time `json:"since"`
-	// Lasting is set if a trouble is followed to its end, even beyond the watch period.
-	Lasting  bool               `json:"lasting,omitempty"`
-	Troubles []converge.Trouble `json:"troubles,omitempty"`
-	// Lost are the listeners among them.
+	// Lost are the listeners among the troubles.
 	Lost compare.Snapshot `json:"lost,omitempty"`
 
-	seen map[verdict.Symptom]verdict.Sightings
 	// excused have failed while someone else had stopped what they depend on, and have not run since.
 	excused []string
 	// lacking have exited at the last look, while someone else had stopped what they depend on.
 	lacking []string
-	// waits is set while a lone host's checks fail, and do not count yet.
-	waits bool
-	exits *update.Exits // only the running round uses it
+	exits   *update.Exits // only the running round uses it
 }
 
 type watchRound struct {
@@ -56,45 +49,53 @@ type watchRound struct {
 	full bool
 }
 
-const (
-	// All checks run at watchEvery. The restart counts are cheap to read, and are read more often at first.
-	watchEvery, countEvery = 30 * time.Second, 4 * time.Second
-	// calmFactor stretches watchEvery after the soak, while nothing is wrong.
-	calmFactor = 4
-)
+// countEvery is how often the restart counts are read at first. That is much cheaper than a full look.
+const countEvery = 4 * time.Second
 
-func (h *Executor) watchInterval() time.Duration { return min(watchEvery, h.limits.Proven/10) }
+// watchSettings leaves out Drains, which costs a look at the host and matters only out of rotation.
+func (h *Executor) watchSettings() evidence.Settings {
+	return evidence.Settings{Within: h.hands.within, Proven: h.limits.Proven, Lone: h.runner}
+}
+
+func (h *Executor) watchInterval() time.Duration { return h.watchSettings().LookEvery() }
 
 // watchUpdate starts or collects a round, and keeps UpdateStatus.Troubles current.
 func (h *Executor) watchUpdate(ctx context.Context) {
 	u, j := h.hands.updating, h.Journal.State
 	w := &u.watch
 	now, err := h.machine.Uptime()
-	if err != nil || h.daemon == nil || h.hands.checks == nil || h.standsBy() {
+	if err != nil || !h.checksHealth() || h.standsBy() {
 		return
 	}
 	h.loadWatch()
 	inRotation := j.Turning == converge.TurningNot && !j.Acting()
 	select {
 	case r := <-w.running:
-		if w.running = nil; ctx.Err() == nil && inRotation && r.After == w.After {
+		w.running = nil
+		if ctx.Err() == nil && inRotation && r.After == w.After {
 			h.takeRound(r, &j, now)
 		}
 	default:
 	}
 	if j.Update != nil && !j.Update.Active() && j.Update.Nonce != w.After {
-		h.storeWatch(w.after(j.Update, h.undone(j.Update)))
+		next := watchState{Watch: w.Follow(j.Update, h.hands.Packages.PlanOf), Since: time.Now()}
+		next.Lost = next.troubledListeners(w.Lost)
+		h.storeWatch(next)
 	}
-	sets := h.watchedSets(&j, now)
+	sets := w.Sets(&j, now, h.watchSettings())
 	if len(sets) == 0 && len(w.Troubles) > 0 {
-		h.storeWatch(watchState{After: w.After, Since: w.Since})
+		h.storeWatch(watchState{Watch: evidence.Watch{After: w.After}, Since: w.Since})
 	}
 	if !inRotation {
-		w.seen, w.exits = nil, nil
+		w.Watch, w.exits = w.Interrupted(), nil
 	}
 	h.showTroubles()
-	due := inRotation && len(sets) > 0 && w.running == nil && time.Now().After(w.next)
-	if !due || !j.Watching() && h.restriction() != "" {
+	watches := inRotation && len(sets) > 0
+	due := w.running == nil && time.Now().After(w.next)
+	if !watches || !due {
+		return
+	}
+	if soaking := j.Watching(); !soaking && h.restriction() != "" {
 		return
 	}
 	if w.exits == nil {
@@ -105,85 +106,28 @@ func (h *Executor) watchUpdate(ctx context.Context) {
 	go func() { result <- h.watchRound(ctx, &j, sets, r) }() // Rest waits for it
 }
 
+// checksHealth reports whether the executor follows the host's health by itself. That of a single command does not.
+func (h *Executor) checksHealth() bool { return h.daemon != nil && h.hands.checks != nil }
+
 // showTroubles joins the troubles of the watch with what the health checks of an update have found.
 func (h *Executor) showTroubles() {
 	u := h.hands.updating
-	h.hands.seen.update.Troubles, h.hands.seen.update.Undecided = u.watch.Troubles, u.watch.undecided()
+	h.hands.seen.update.Troubles, h.hands.seen.update.Undecided = u.watch.Troubles, u.watch.Undecided()
 	if current := h.Journal.State.Update; current != nil && (current.Active() || current.Nonce != u.watch.After) {
 		h.hands.seen.update.Troubles = slices.Concat(u.watch.Troubles, u.outside)
 	}
 }
 
 func (h *Executor) takeRound(r watchRound, j *converge.Journal, now time.Duration) {
-	w, every := &h.hands.updating.watch, h.watchInterval()
+	w := &h.hands.updating.watch
 	h.storeWatch(r.watchState)
-	doubtful := false
-	for symptom := range w.seen {
-		doubtful = doubtful || !symptom.Code.Outside()
-	}
-	urgent := doubtful && len(j.Watched(now)) > 0
-	if !j.Watching() && !urgent {
-		every *= calmFactor
-	}
 	if r.full {
-		w.nextFull = time.Now().Add(every)
+		w.nextFull = time.Now().Add(w.Interval(j, now, h.watchSettings()))
 	}
 	w.next = w.nextFull
 	if j.Watching() && now <= j.Update.Since+h.limits.Proven && time.Until(w.nextFull) >= countEvery {
 		w.next = time.Now().Add(countEvery)
 	}
-}
-
-// undecided reports whether the last look has found a new symptom.
-func (s watchState) undecided() bool {
-	for symptom, seen := range s.seen {
-		isNew := !slices.ContainsFunc(s.Troubles, hasSymptom(symptom))
-		if seen.Now() && isNew && !symptom.Code.Outside() && hasRoom(s.Troubles, symptom) {
-			return true
-		}
-	}
-	return s.waits
-}
-
-// holds reports whether a trouble is more than news.
-func holds(t converge.Trouble) bool { return t.Holds || !t.Fault.Symptom.Code.Outside() }
-
-// undone returns the packages that an ordered undo has taken back.
-func (h *Executor) undone(u *converge.Update) (all []packages.Package) {
-	for _, w := range u.Undoes {
-		if plan := h.hands.Packages.PlanOf(w.Of); plan != nil {
-			all = append(all, plan.PackagesOf(w.Units)...)
-		}
-	}
-	return all
-}
-
-// after returns the state once a package order has ended. An undo has tested the troubles whose
-// suspects it has taken back, so those have to show again.
-func (s watchState) after(u *converge.Update, undone []packages.Package) watchState {
-	next := watchState{After: u.Nonce, Since: time.Now(), Lasting: s.Lasting || u.Watch > 0}
-	next.Troubles = slices.DeleteFunc(slices.Clone(s.Troubles), func(t converge.Trouble) bool {
-		return slices.ContainsFunc(t.Suspects, func(p packages.Package) bool { return slices.Contains(undone, p) })
-	})
-	next.Lost = slices.DeleteFunc(slices.Clone(s.Lost), func(e compare.Entry) bool { return !next.stands(e.Observation().Symptom) })
-	if !u.Undo {
-		next.Troubles = slices.Concat(next.Troubles, u.Outside)
-	}
-	return next
-}
-
-// watchedSets returns the updates to look at, oldest first.
-func (h *Executor) watchedSets(j *converge.Journal, now time.Duration) []converge.InstalledSet {
-	w := &h.hands.updating.watch
-	watched := j.Watched(now)
-	if len(watched)+len(w.Troubles) == 0 {
-		return nil
-	}
-	return slices.DeleteFunc(slices.Clone(j.Installed), func(set converge.InstalledSet) bool {
-		troubled := w.Lasting && slices.ContainsFunc(w.Troubles, func(t converge.Trouble) bool { return t.Nonce == set.Nonce && holds(t) })
-		inPeriod := slices.ContainsFunc(watched, func(s converge.InstalledSet) bool { return s.Nonce == set.Nonce })
-		return !troubled && !inPeriod || h.runner && set.Nonce != j.Desired.Nonce
-	})
 }
 
 // exitsOf returns the services whose automatic restarts count. Only the soak's first counts are known.
@@ -225,9 +169,7 @@ func (h *Executor) loadWatch() {
 // storeWatch replaces the state, and writes it if the troubles have changed.
 func (h *Executor) storeWatch(s watchState) {
 	w := &h.hands.updating.watch
-	same := s.After == w.After && slices.EqualFunc(s.Troubles, w.Troubles, func(a, b converge.Trouble) bool {
-		return a.Fault.Symptom == b.Fault.Symptom && a.Holds == b.Holds
-	})
+	same := s.After == w.After && s.SameTroubles(w.Watch)
 	if s.After != w.After {
 		w.next, w.nextFull = time.Time{}, time.Time{}
 	}

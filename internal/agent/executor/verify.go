@@ -14,8 +14,8 @@ import (
 	"time"
 
 	"github.com/afloat-project/afloat/internal/agent/converge"
+	"github.com/afloat-project/afloat/internal/agent/evidence"
 	"github.com/afloat-project/afloat/internal/agent/update"
-	"github.com/afloat-project/afloat/internal/base/humanize"
 	"github.com/afloat-project/afloat/internal/base/safefile"
 	"github.com/afloat-project/afloat/internal/host/compare"
 	"github.com/afloat-project/afloat/internal/host/configtest"
@@ -72,13 +72,8 @@ type Checks interface {
 }
 
 const (
-	// verifyWithin is how long after its boot a new kernel may take to prove itself.
-	verifyWithin = 10 * time.Minute
 	// probeAgain is when a host that is not fit for use is looked at again.
-	probeAgain = time.Minute
-	// reconnects is how long an agent that has just started may take to reach the server, even if
-	// the time for the checks is already over.
-	reconnects    = time.Minute
+	probeAgain    = time.Minute
 	unreachable   = "the server is unreachable"
 	stillStarting = "systemd is still starting "
 	// beforeFile holds the host's state from before the last ordered reboot or restart.
@@ -144,30 +139,23 @@ func (h *Executor) remembered() (*probe.State, error) {
 	return &s, nil
 }
 
-// probe looks whether the host is fit for use after it was disrupted. What is not may
-// still come; after some time it counts as failed.
+// probe runs the health checks after an action once, and keeps their result.
 func (h *Executor) probe(ctx context.Context) {
 	now, err := h.machine.Uptime()
 	if err != nil {
 		return
 	}
-	if u := h.hands.updating; h.hands.probing == 0 {
-		h.hands.probing, u.downs, u.stops, u.jobs, u.last, u.awaitedJobs = now, update.Downs{}, nil, nil, verdict.Symptom{}, 0
+	u, j := h.hands.updating, &h.Journal.State
+	if h.hands.probing == 0 {
+		h.hands.probing, u.judged = now, evidence.Verification{}
+		u.downs, u.stops, u.jobs = update.Downs{}, nil, nil
 	}
-	since := h.hands.probing
-	began, acted := h.disrupted()
-	// Also an agent that is started again and again comes to an end. A local run may be resumed days later.
-	if acted && !h.runner {
-		since = began
-	}
-	u := h.hands.updating
 	if len(u.downs.Ignored()) > 0 {
 		h.sortDowns(ctx, now, nil)
 	}
-	l := h.examine(ctx, acted, now)
-	settling := u.failing != nil && u.failing.Code == ""
-	if len(l.wrong) > 0 && !settling && h.sortDowns(ctx, now, l.wrong) {
-		l = h.examine(ctx, acted, now)
+	e := h.examine(ctx, now)
+	if len(e.Wrong) > 0 && !e.Starting && h.sortDowns(ctx, now, e.Wrong) {
+		e = h.examine(ctx, now)
 	}
 	if ctx.Err() != nil {
 		return
@@ -175,94 +163,57 @@ func (h *Executor) probe(ctx context.Context) {
 	if later, err := h.machine.Uptime(); err == nil { // the checks may have taken a minute each
 		now = later
 	}
-	p := h.judgeChecks(ctx, l, now, since)
-	p.Excused = p.Failed != "" && (p.Symptom.Code == verdict.Unreachable || h.unhealthyBefore())
-	if p.Failed != "" && h.Journal.State.Update.Active() {
-		h.hands.seen.update.Fault = h.probeFault(ctx, p.Symptom)
-	}
-	if j := &h.Journal.State; p.Known && j.Update.Active() && h.hands.Packages != nil {
-		_, scope := h.scopeOf(j)
-		h.hands.seen.update.Downtime = h.hands.Packages.Downtime(ctx, j.Update.Of, h.beganAt(j), scope.Touched, u.downs.Ignored())
-	}
-	h.hands.seen.probes, h.hands.probed = p, now
-}
-
-// examination is the result of one run of the health checks.
-type examination struct {
-	wrong []verdict.Observation
-	// final is set if waiting will not help, and forgiven is converge.Probes.Forgiven.
-	final, forgiven bool
-}
-
-func (h *Executor) examine(ctx context.Context, acted bool, now time.Duration) (l examination) {
-	h.hands.damage, h.hands.updating.failing = damage{}, nil
-	final, unmet := h.verify(ctx)
-	if t := h.hands.updating.failing; t != nil {
-		return examination{wrong: []verdict.Observation{t.Observation()}, final: final}
-	}
-	if unmet != nil {
-		return examination{wrong: failure(unmet), final: final}
-	}
-	if l.wrong = h.unfit(ctx, acted); len(l.wrong) == 0 {
-		var failing []string
-		failing, l.forgiven = h.failingAfterAction(ctx, now-h.hands.probing)
-		l.wrong = verdict.Observe(verdict.PolicyCheck, "", failing...)
-	}
-	return l
-}
-
-// judgeChecks returns what an examination means. The host has had to be fit for use since a CLOCK_BOOTTIME.
-func (h *Executor) judgeChecks(ctx context.Context, l examination, now, since time.Duration) converge.Probes {
-	u, update, within := h.hands.updating, h.Journal.State.Update, h.hands.within
-	lacking := verdict.Describe(l.wrong)
-	switch h.doubtOf(ctx, l.wrong, now-h.hands.probing) {
-	case awaitStart:
-		u.awaited, u.awaitedJobs = now, len(u.jobs)
-		h.noteOutside(nil)
-		return converge.Probes{Lacking: lacking + "; " + stopObservation(slices.Concat(u.stops, u.jobs)[0]).Text}
-	case unverified:
-		h.noteOutside(l.wrong)
-		return converge.Probes{Known: true}
-	case noDoubt:
-		h.noteOutside(nil)
-	}
-	if len(l.wrong) == 0 && update.Active() && now-h.hands.probing < update.MustHold(within) {
-		u.last = verdict.Symptom{}
-		return converge.Probes{Lacking: "waiting to see whether the failure comes back"}
-	}
-	if len(l.wrong) == 0 {
+	e.Began, e.Now = h.hands.probing, now
+	e.UnhealthyBefore = len(e.Wrong) > 0 && h.unhealthyBefore()
+	h.addOthers(ctx, &e)
+	settings := h.watchSettings()
+	settings.Drains = len(e.Stops) > 0 && h.Drains()
+	var r evidence.Result
+	r, u.judged = u.judged.Judge(e, j, settings)
+	if passed := r.Known && len(e.Wrong) == 0; passed {
 		if err := h.judgeWay(); err != nil {
 			h.log.Warn("cannot record the result of the reboot", "err", err)
 		}
-		return converge.Probes{Known: true, Forgiven: l.forgiven}
 	}
-	p := converge.Probes{Known: true, Failed: lacking, Symptom: gravest(l.wrong)}
-	unreached := p.Symptom.Code == verdict.Unreachable
-	if update.Active() && !unreached && p.Symptom.Code != verdict.BootUnready {
-		within = update.VerifyWithin(within)
+	if j.Update.Active() {
+		h.noteUpdateResult(ctx, r)
 	}
-	// A job may start a service again between the look that misses it and the question who has stopped it.
-	repeated := u.last == p.Symptom
-	if !repeated || u.failing != nil && u.failing.Code == "" { // a service that is still starting has no symptom yet
-		u.last, u.lastSince = p.Symptom, now
-	}
-	probing := now - h.hands.probing
-	if len(u.jobs) < u.awaitedJobs { // the awaited service needs its time too
-		since, probing = u.awaited, now-u.awaited
-	}
-	switch {
-	case repeated && (l.final || h.hands.damage.settled(probing, h.hands.within)):
-	case now-since < within, unreached && probing < min(h.hands.within, reconnects):
-		p = converge.Probes{Lacking: lacking}
-	default:
-		p.Failed = fmt.Sprintf("%s (still failing after %s)", lacking, humanize.Rounded(now-since))
-	}
-	return p
+	h.hands.seen.probes, h.hands.probed = r.Probes, now
 }
 
-// gravest returns the symptom that stands for some observations: a lost network, or else the first.
-func gravest(all []verdict.Observation) verdict.Symptom {
-	return all[max(0, slices.IndexFunc(all, func(o verdict.Observation) bool { return o.Code == verdict.NetworkLost }))].Symptom
+// noteUpdateResult adds to the status of an update what its search and its report need of the health checks.
+func (h *Executor) noteUpdateResult(ctx context.Context, r evidence.Result) {
+	u, j := h.hands.updating, &h.Journal.State
+	u.outside = r.Outside
+	h.showTroubles()
+	if r.Failed != "" {
+		h.hands.seen.update.Fault = h.probeFault(ctx, r)
+	}
+	if r.Known && h.hands.Packages != nil {
+		_, scope := h.scopeOf(j)
+		h.hands.seen.update.Downtime = h.hands.Packages.Downtime(ctx, j.Update.Of, h.beganAt(j), scope.Touched, u.downs.Ignored())
+	}
+}
+
+// examine runs the action's own check, the comparison, the host's checks and the policy's, until one of them fails.
+func (h *Executor) examine(ctx context.Context, now time.Duration) (e evidence.Examination) {
+	h.hands.damage, h.hands.updating.failing = damage{}, nil
+	final, unmet := h.verify(ctx)
+	if t := h.hands.updating.failing; t != nil {
+		return evidence.Examination{Wrong: []verdict.Observation{t.Observation()}, Final: final, Starting: t.Code == ""}
+	}
+	if unmet != nil {
+		return evidence.Examination{Wrong: failure(unmet), Final: final}
+	}
+	_, acted := evidence.Disrupted(&h.Journal.State)
+	e.Wrong = h.unfit(ctx, acted)
+	e.Final, e.Lost = len(h.hands.damage.crashed) > 0, h.hands.damage.unlikelyToReturn()
+	if len(e.Wrong) == 0 {
+		var failing []string
+		failing, e.Forgiven = h.failingAfterAction(ctx, now-h.hands.probing)
+		e.Wrong = verdict.Observe(verdict.PolicyCheck, "", failing...)
+	}
+	return e
 }
 
 // unhealthyBefore reports whether the last action found the host failing its checks, or the unit that it was to restart failed.
@@ -288,22 +239,6 @@ func (h *Executor) verify(ctx context.Context) (final bool, err error) {
 	return false, nil
 }
 
-// disrupted says since when the host, up again by order, has had to be fit for use.
-func (h *Executor) disrupted() (since time.Duration, acted bool) {
-	j := h.Journal.State
-	if u := j.Update; u.Active() || u != nil && u.Nonce == j.Desired.Nonce {
-		return u.Since, true
-	}
-	last := j.OrderedAction
-	if last == nil || !last.Done || last.Nonce != j.Desired.Nonce {
-		return 0, false
-	}
-	if last.Boot == j.Boot { // it ended no boot
-		since = last.Began
-	}
-	return since, true
-}
-
 // unfit is what is wrong with the host, the first kind of it. Its owner's checks come last:
 // they may take long, and need the rest.
 func (h *Executor) unfit(ctx context.Context, acted bool) []verdict.Observation {
@@ -318,7 +253,7 @@ func (h *Executor) unfit(ctx context.Context, acted bool) []verdict.Observation 
 	}
 	// A host that an action has broken stays out of rotation also after the order is called off.
 	if j := &h.Journal.State; acted || j.StillDown() {
-		since, _ := h.disrupted()
+		since, _ := evidence.Disrupted(j)
 		s := scope{restarted: h.hands.updating.round.Renewed, ignored: h.hands.updating.downs.Ignored(), crashesSince: h.wallTime(since)}
 		if !acted {
 			s.crashesSince = time.Now().Add(-2 * probeAgain)
@@ -364,7 +299,7 @@ func (h *Executor) worse(ctx context.Context, j *converge.Journal, s scope, prob
 		now.Failed = h.hands.Packages.WithoutTasks(ctx, now.Failed)
 	}
 	var worse []verdict.Observation
-	for _, o := range withoutUnits(now.Since(before.WithoutRetiredMounts()), s.ignored) {
+	for _, o := range evidence.WithoutUnits(now.Since(before.WithoutRetiredMounts()), s.ignored) {
 		if o.Code == verdict.MountLost && s.update && (s.inRotation || !d.rebooted) {
 			o.Code = verdict.Unmounted
 			d.unmounted = append(d.unmounted, o)
