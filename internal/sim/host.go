@@ -63,6 +63,7 @@ type host struct {
 	pkgs     *hostPackages     // nil if the run has no packages
 	vendor   *hostVendor       // nil until it is told to change a vendor's level
 	parts    *hostParts        // nil without Agents.ModelParts
+	lone     *loneState        // nil for a host with a server
 	history  *hostHistory      // see historyIn
 	// rebootedFor and restartedFor count the releases of the archive, with release 0, whose code the host runs.
 	rebootedFor, restartedFor int32
@@ -143,6 +144,9 @@ func (h *host) observe(s *shard, now time.Duration) *converge.Observed {
 	*o = converge.Observed{} // a literal with values would be built elsewhere and copied
 	o.Boot, o.Kernel, o.Modules, o.Ceiling = h.bootID(), *h.kernel, h.modules, h.group.ceiling()
 	o.Permit, o.Limits, o.Blind, o.Patches = h.permit, converge.DefaultLimits(), h.blind, patches
+	if h.lone != nil {
+		o.Runner, o.Limits.Proven = true, h.lone.watch
+	}
 	for _, p := range h.patches {
 		o.Patches = append(o.Patches, p.Patch)
 	}
@@ -192,11 +196,12 @@ func (h *host) receive(s *shard, d *wire.Desired) {
 
 // run lets the agent act until it waits, and says when to ask it again.
 func (h *host) run(s *shard, now time.Duration) {
-	if h.busy() {
+	if betweenRuns := h.lone != nil && !h.lone.running; betweenRuns || h.busy() {
 		return
 	}
 	for range maxSteps {
 		a := h.j.Next(h.offered, h.observe(s, now), h.clock(now))
+		h.lone.note(&a)
 		if a.Phase != "" {
 			h.last = outcome{a.Kind, a.Phase, a.Reason, a.Code}
 		}

@@ -20,7 +20,7 @@ type machine struct {
 	drained    time.Duration // when it is out of rotation, 0 if nobody asked, never if the drain is stuck
 	probes     time.Duration // when they have ended, 0 if not begun
 	sick       bool          // and they fail
-	passed     bool          // the host has returned to rotation after them
+	passed     bool          // the host has passed them, or returned to rotation
 	began      time.Duration // when the last action started
 	sickBefore bool          // it failed its checks when the drain began
 	ready      converge.Ready
@@ -33,8 +33,8 @@ type machine struct {
 	owner      bool // its owner has taken it out of rotation
 	sent       bool // into the boot that it is in, by order
 
-	rebooted *wire.Rebooted        // the last ordered reboot, or nil
-	judged   evidence.Verification // what the probes remember
+	rebooted *wire.Rebooted // the last ordered reboot, or nil
+	memory   *probeMemory   // nil unless the probes have found something
 }
 
 // never is when what is stuck is over.

@@ -280,6 +280,9 @@ func (s *shard) ask(h *host, now time.Duration) {
 	switch {
 	case h.down || h.gone || h.away:
 		return
+	case h.lone != nil:
+		h.run(s, now)
+		return
 	case h.mute || w.offline || s.random(h) < s.chance("lost", h):
 		s.schedule(now+repeat, h, evAsk)
 		return

@@ -175,15 +175,24 @@ func (p *hostPackages) culprits(now time.Duration) (names []string) {
 	return slices.Compact(names)
 }
 
+// culprits returns the packages whose failures the agent counts.
+func (h *host) culprits(now time.Duration) []string {
+	names := h.pkgs.culprits(now)
+	if h.lone == nil {
+		return names
+	}
+	return slices.DeleteFunc(names, func(name string) bool { return slices.Contains(h.lone.dead, name) })
+}
+
 // broken reports whether a bad package or a latent fault makes the host fail its health checks.
 func (h *host) broken(now time.Duration) bool {
-	return len(h.pkgs.culprits(now)) > 0 || h.pkgs != nil && h.pkgs.exposed
+	return len(h.culprits(now)) > 0 || h.pkgs != nil && h.pkgs.exposed
 }
 
 // breakage returns what makes the host fail its health checks.
 func (h *host) breakage(now time.Duration) (all []converge.Fault) {
 	p := h.pkgs
-	for _, name := range p.culprits(now) {
+	for _, name := range h.culprits(now) {
 		fault, lasts := p.damage[name]
 		if !lasts {
 			fault = faultOf(name, p.breaksAt(name) > p.installed[name].at && !p.lacks(name, p.version(name)))

@@ -67,6 +67,9 @@ func (h *host) prepareUpdate(s *shard, a converge.Action, now time.Duration) {
 			}
 		}
 		p.keep(t, h.j.Installed)
+		if h.lone != nil && !ready.Out {
+			h.noteDeadServices(now)
+		}
 		if ready.Update.Plan, ready.Update.Nothing = t.plan, len(t.changes) == 0; len(t.changes) > 0 && !ready.Out && h.broken(now) {
 			ready.Code, err = reason.UnhealthyBefore, errors.New("the host is unhealthy before the update: "+noAnswer)
 		}

@@ -13,14 +13,30 @@ const probeEvery = 30 * time.Second
 
 // settings returns those of the host's agent.
 func (h *host) settings() evidence.Settings {
+	if h.lone != nil {
+		return evidence.Settings{Within: evidence.DefaultWithin, Proven: h.lone.watch, Lone: true}
+	}
 	return evidence.Settings{Within: evidence.DefaultWithin, Proven: converge.DefaultLimits().Proven, Drains: true}
+}
+
+// probeMemory is what a host keeps of its health checks. Most hosts pass at once, and need none.
+type probeMemory struct {
+	judged evidence.Verification
+	result evidence.Result
+}
+
+func (m *machine) remembered() probeMemory {
+	if m.memory == nil {
+		return probeMemory{}
+	}
+	return *m.memory
 }
 
 // probe carries out a Probe, and reports whether to go on at once.
 func (h *host) probe(s *shard, now time.Duration) bool {
 	m := h.m
 	if m.probes == 0 {
-		m.probes, m.passed, m.judged = now+h.about(s, h.group.takes.verify), false, evidence.Verification{}
+		m.probes, m.passed, m.memory = now+h.about(s, h.group.takes.verify), false, nil
 		m.sick = s.hit("probe-fails", h) || h.broken(m.probes)
 		s.schedule(m.probes, h, evWake)
 	}
@@ -28,9 +44,14 @@ func (h *host) probe(s *shard, now time.Duration) bool {
 		return false
 	}
 	e, _ := h.examine(s, now)
-	before := m.judged
+	before := m.remembered().judged
 	result, judged := before.Judge(e, &h.j, h.settings())
-	m.judged = judged
+	m.passed = result.Known && result.Failed == ""
+	if plain := m.passed && !result.Forgiven && len(result.Outside) == 0; plain {
+		m.memory = nil
+	} else {
+		m.memory = &probeMemory{judged, result}
+	}
 	if result.Known || judged != before { // the agent looks again within moments
 		return true
 	}
@@ -43,18 +64,28 @@ func nextTick(start, every, now time.Duration) time.Duration {
 	return start + ((now-start)/every+1)*every
 }
 
-// observeProbes adds the result that the health checks would have now. They must have run once.
+// observeProbes adds the result of the health checks, which must have run once. A pass stands. The agent
+// repeats checks that have failed, so a failure is judged anew.
 func (h *host) observeProbes(s *shard, o *converge.Observed, now time.Duration) {
-	if h.m.passed {
-		o.Probes.Known = true
+	if h.m.memory == nil {
+		o.Probes.Known = h.m.passed
 		return
 	}
-	e, fault := h.examine(s, now)
-	result, _ := h.m.judged.Judge(e, &h.j, h.settings())
-	o.Probes, o.Update.Troubles = result.Probes, append(o.Update.Troubles, result.Outside...)
-	if result.Failed != "" {
-		fault.Symptom, fault.After, fault.Disturbed = result.Symptom, result.After, result.Disturbed
-		o.Update.Fault = fault
+	result := h.m.memory.result
+	if h.m.passed {
+		result.Probes = converge.Probes{Known: true, Forgiven: result.Forgiven}
+	} else {
+		e, fault := h.examine(s, now)
+		result, _ = h.m.memory.judged.Judge(e, &h.j, h.settings())
+		result.Known = result.Failed != "" // only a Probe lets the host pass
+		if result.Known {
+			fault.Symptom, fault.After, fault.Disturbed = result.Symptom, result.After, result.Disturbed
+			o.Update.Fault = fault
+		}
+	}
+	o.Probes = result.Probes
+	if h.j.Update.Active() {
+		o.Update.Troubles = append(o.Update.Troubles, result.Outside...)
 	}
 }
 

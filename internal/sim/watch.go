@@ -60,14 +60,18 @@ func (h *host) look(s *shard, now time.Duration) {
 		return
 	}
 	if w.next == 0 {
-		w.next = nextTick(w.looked, w.Interval(&h.j, h.clock(now), settings), now)
+		w.next = nextTick(w.looked, h.lookInterval(now), now)
 		s.schedule(w.next, h, evWake)
 	}
 	if now >= w.next {
 		w.Watch, w.looked = after, now
-		w.next = now + w.Interval(&h.j, h.clock(now), settings)
+		w.next = now + h.lookInterval(now)
 		s.schedule(w.next, h, evWake)
 	}
+}
+
+func (h *host) lookInterval(now time.Duration) time.Duration {
+	return max(time.Second, h.pkgs.watch.Interval(&h.j, h.clock(now), h.settings()))
 }
 
 // awaitEndOfWatch wakes the agent when it stops looking at some updates, which ends the troubles that are only news.

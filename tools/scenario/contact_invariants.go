@@ -16,11 +16,11 @@ import (
 
 // The invariants of "check-contact". Together they say that every running host is patched or shown within a day.
 const (
-	returns  invariant = "returns"  // a host that can reach the server is enrolled, or listed as unknown
-	noticed  invariant = "noticed"  // status lists a host that is cut off or cloned
-	patched  invariant = "patched"  // while status lists nothing, every running host gets each update within a day
-	recovers invariant = "recovers" // status lists nothing three days after the last fault
-	alone    invariant = "alone"    // a clone starts no order, and its boot is no crash
+	returns    invariant = "returns"  // a host that can reach the server is enrolled, or listed as unknown
+	noticed    invariant = "noticed"  // status lists a host that is cut off or cloned
+	patched    invariant = "patched"  // while status lists nothing, every running host gets each update within a day
+	recovers   invariant = "recovers" // status lists nothing three days after the last fault
+	cloneAlone invariant = "alone"    // a clone starts no order, and its boot is no crash
 )
 
 const (
@@ -172,7 +172,7 @@ func (a *contactAuditor) checkHost(i int, items []api.Alert) {
 		a.counts.cloned++
 	}
 	if h.cloneMayAct {
-		a.violated(alone, "the clone of %s may start an order", h.name)
+		a.violated(cloneAlone, "the clone of %s may start an order", h.name)
 	}
 	for name, since := range t.lacks {
 		switch {
@@ -191,7 +191,7 @@ func (a *contactAuditor) checkCrashes(l server.Link) {
 	for _, h := range a.hosts {
 		counted := slices.ContainsFunc(decided.Host(h.id).Crashes, func(id string) bool { return strings.HasPrefix(id, "boot-") })
 		if seen := known.Host(h.id); counted || seen != nil && len(seen.Report.Crashes) > 0 {
-			a.violated(alone, "the server counts a crash of %s", h.name)
+			a.violated(cloneAlone, "the server counts a crash of %s", h.name)
 		}
 	}
 }

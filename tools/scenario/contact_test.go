@@ -43,7 +43,7 @@ func TestEachContactInvariantHasAControl(t *testing.T) {
 			}
 		}},
 		{"hosts invent stale lists", "wait 4d", recovers, func(w *world) { w.tamper = func(_ *host, r *wire.Report) { r.Updates.Error = "control" } }},
-		{"a clone's report counts", "clone web-1\nwait 1d", alone, func(w *world) {
+		{"a clone's report counts", "clone web-1\nwait 1d", cloneAlone, func(w *world) {
 			w.tamper = func(_ *host, r *wire.Report) { r.Crashes = []wire.Crash{{ID: "boot-0", Kind: wire.CrashUnorderedBoot}} }
 		}},
 	} {

@@ -18,11 +18,11 @@ func disturbance(d sim.Disturbance) statement {
 		if err != nil {
 			return err
 		}
-		return r.each(l.args[0], func(i int) {
-			if r.auditor != nil {
+		return r.eachMachine(l.args[0], func(agents *sim.Agents, i int) {
+			if r.audits(agents) {
 				r.auditor.disturbed(i, lasts)
 			}
-			r.agents.Disturb(i, d, lasts)
+			agents.Disturb(i, d, lasts)
 		})
 	}}
 }
@@ -39,6 +39,9 @@ func defect(like sim.Defect) statement {
 		r.repository.AddDefect(d)
 		for i := range r.hosts {
 			r.agents.AwaitDefects(i, d.Name)
+		}
+		for i := range r.lone.hosts {
+			r.lone.agents.AwaitDefects(i, d.Name)
 		}
 		return nil
 	}}

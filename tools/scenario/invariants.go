@@ -109,6 +109,7 @@ type counts struct {
 	brokenByUndo, rated, rescues int
 	// minorReleases counts the times that a host has reached one.
 	minorReleases int
+	lone          loneCounts
 
 	excused map[excuse]int
 }

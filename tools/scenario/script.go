@@ -56,6 +56,8 @@ const many = math.MaxInt
 var statements = map[string]statement{
 	"join":            {"PREFIX N [k=v,k=v]", 2, 3, (*runner).join},
 	"join-ephemeral":  {"PREFIX N DURATION [k=v,k=v]", 3, 4, (*runner).joinEphemeral},
+	"lone":            {"PREFIX N [at=HH:MM] [watch=DURATION] [checks]", 2, 5, (*runner).addLone},
+	"runs":            {"HOST", 1, 1, (*runner).printRuns},
 	"until":           {"YYYY-MM-DDTHH:MM", 1, 1, (*runner).until},
 	"check":           {"", 0, 0, (*runner).check},
 	"check-contact":   {"", 0, 0, (*runner).checkContact},
@@ -103,7 +105,7 @@ var statements = map[string]statement{
 	"service-fails":   disturbance(sim.ServiceFails),
 	"service-stops":   disturbance(sim.ServiceStopped),
 	"needs":           {"HOSTS NAME [off]", 2, 3, (*runner).needVersion},
-	"repair":          {"HOSTS", 1, 1, func(r *runner, _ context.Context, l line) error { return r.each(l.text, r.agents.Repair) }},
+	"repair":          {"HOSTS", 1, 1, func(r *runner, _ context.Context, l line) error { return r.eachMachine(l.text, (*sim.Agents).Repair) }},
 	"local-block":     {"HOSTS NAME VERSION [at-fault|suspected|off]", 3, 4, (*runner).localBlock},
 	"flag":            {"HOSTS FLAG [off]", 2, 3, (*runner).flag},
 	"lag":             {"HOSTS DURATION", 2, 2, (*runner).lag},

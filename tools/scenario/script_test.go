@@ -77,7 +77,7 @@ func TestBadLinesAreErrors(t *testing.T) {
 	for _, text := range []string{"dance", "wait", "wait 1d 2d", "wait soon", "wait -1h", "wait 3650d", "until noon", "until 2999-01-01T00:00", "join web x", "join web 0",
 		"join web 99999", "join web 1 prod", "join-ephemeral web 1 0s", "join-ephemeral web 1 1s", "publish a/b 1", "publish a 1 [", "bad a [", "bad a 1 * x", "flag web-1 slow",
 		"outage web-1 x", "service-stops db-* 1m", "repair db-*", "local-block web-1 a 1 x", "local-block web-1 a /", "flag web-1 stale on", "flag web-1 holds-", "flag db-* stale", "lag web-1 x", "put web-1 a /", "off [", "restart x", "check", "track", "compare", "follow", "explain 0", "cve 1", "cve CVE-2099-1001 bad", "live-patch a", "outdate web-1 x",
-		"feed-cve CVE-2099-1001", "module-cve a/b CVE-2099-1001", "feed-fix CVE-2099-1001", "loads web-1 rds on", "unshield db-*", "new-kernel x", "new-kernel 6.1.1", "vendor acme 1", "vendor kpatch 1 [", "crashes disk 1", "crashes kernel 1 * 0s", "crash db-*", "hosts x", "expect hosts x", "$", "expect", "expect rain",
+		"feed-cve CVE-2099-1001", "module-cve a/b CVE-2099-1001", "feed-fix CVE-2099-1001", "loads web-1 rds on", "unshield db-*", "new-kernel x", "new-kernel 6.1.1", "vendor acme 1", "vendor kpatch 1 [", "crashes disk 1", "crashes kernel 1 * 0s", "crash db-*", "hosts x", "lone a 0", "lone a/b 1", "lone a 1 at=x", "lone a 1 watch=x", "lone a 1 x", "runs web-1", "expect hosts x", "$", "expect", "expect rain",
 		"expect exit x", "expect output (", "expect rollout r1", strings.Repeat("x", maxLine+1)} {
 		if err := r.play(t.Context(), strings.NewReader("# first\n"+text+"\n")); err == nil || !strings.HasPrefix(err.Error(), "line 2: ") {
 			t.Errorf("%.40s: got %v, want an error for line 2", text, err)

@@ -124,10 +124,10 @@ func (r *runner) drop(_ context.Context, l line) error {
 
 // changeFaults edits the package faults of the hosts that match a glob.
 func (r *runner) changeFaults(glob string, edit func(*sim.PackageFaults)) error {
-	return r.each(glob, func(i int) {
-		f := r.agents.PackageFaults(i)
+	return r.eachMachine(glob, func(agents *sim.Agents, i int) {
+		f := agents.PackageFaults(i)
 		edit(&f)
-		r.agents.SetPackageFaults(i, f)
+		agents.SetPackageFaults(i, f)
 	})
 }
 
@@ -197,7 +197,7 @@ func (r *runner) put(_ context.Context, l line) error {
 	if err := cmp.Or(packages.CheckName(l.args[1]), packages.CheckVersion(l.args[2])); err != nil {
 		return err
 	}
-	return r.each(l.args[0], func(i int) { r.agents.Put(i, l.args[1], l.args[2]) })
+	return r.eachMachine(l.args[0], func(agents *sim.Agents, i int) { agents.Put(i, l.args[1], l.args[2]) })
 }
 
 func (r *runner) switchOff(l line, orderly bool) error {
@@ -205,14 +205,14 @@ func (r *runner) switchOff(l line, orderly bool) error {
 	if err != nil {
 		return err
 	}
-	return r.each(l.args[0], func(i int) {
-		if r.auditor != nil && r.agents.Online(i) {
+	return r.eachMachine(l.args[0], func(agents *sim.Agents, i int) {
+		if r.audits(agents) && agents.Online(i) {
 			r.auditor.wentDown(i, orderly)
 		}
 		if orderly {
-			r.agents.ShutDown(i, lasts)
+			agents.ShutDown(i, lasts)
 		} else {
-			r.agents.PowerOff(i, lasts)
+			agents.PowerOff(i, lasts)
 		}
 	})
 }
@@ -248,7 +248,13 @@ func (r *runner) until(ctx context.Context, l line) error {
 
 // countVersions counts the online hosts by PREFIX:VERSION.
 func (r *runner) countVersions(name string) map[string]int {
-	return r.countBy(func(i int) string { return cmp.Or(r.agents.Updated(i, name), baseVersion) })
+	count := r.countBy(func(i int) string { return cmp.Or(r.agents.Updated(i, name), baseVersion) })
+	for i, h := range r.lone.hosts {
+		if prefix, _, _ := strings.Cut(h.name, "-"); r.lone.agents.Online(i) {
+			count[prefix+":"+cmp.Or(r.lone.agents.Updated(i, name), baseVersion)]++
+		}
+	}
+	return count
 }
 
 func (r *runner) versions(_ context.Context, l line) error {

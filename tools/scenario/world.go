@@ -50,7 +50,8 @@ type world struct {
 	server     *instance // nil while it is down
 	agents     *sim.Agents
 	repository sim.Repository
-	hosts      []*host   // in the order of agents
+	hosts      []*host // in the order of agents
+	lone       loneHosts
 	sweeps     bool      // ended pauses are removed at each step
 	metered    bool      // error budgets are measured at each step
 	auditor    *auditor  // nil unless the script checks invariants
@@ -141,6 +142,7 @@ func (w *world) startServer(ctx context.Context) (err error) {
 }
 
 func (w *world) close() (err error) {
+	w.lone.close()
 	if w.server != nil {
 		err = w.server.stop()
 	}
@@ -304,7 +306,7 @@ func (w *world) step(ctx context.Context, to time.Time) error {
 	}
 	w.failClients()
 	w.plan(due, polls || w.metered)
-	return errors.Join(err, failed, w.page(ctx), w.provide(ctx), w.renew(ctx))
+	return errors.Join(err, failed, w.page(ctx), w.provide(ctx), w.renew(ctx), w.playLoneHosts(ctx))
 }
 
 // background does the work that the server does every few seconds of real time, if any is due.

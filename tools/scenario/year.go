@@ -35,7 +35,7 @@ func (o yearOptions) generate(seed uint64) *life {
 	if o.mixed {
 		return generateMixed(seed, o.weeks)
 	}
-	return generate(seed, o.weeks)
+	return generate(seed, o.weeks).withLoneHosts(seed)
 }
 
 // seeds returns the seed of each fleet.
@@ -115,9 +115,11 @@ func (t yearTotals) String() string {
 	return fmt.Sprintf("%d updates published, %d installed, %d faults, %d violations\n"+
 		"checked: status for %d faults and on %d healthy days, %d drains under a quorum, %d emergencies, %d reverts, %d crashing changes, %d pauses, %d minor releases on hosts,\n"+
 		"  %d disturbances of hosts, %d suspicions against good updates, %d dead services, %d rollouts of fix, %d undos,\n"+
-		"  %d hosts that an old version broke, %d starts under a rate, %d undos after a verdict\nexcused: %s",
+		"  %d hosts that an old version broke, %d starts under a rate, %d undos after a verdict,\n"+
+		"  %d calm runs of lone hosts, which installed %d good updates, doubted %d, and undid bad ones %d times\nexcused: %s",
 		t.releases, t.installed, t.faults, t.violations, t.shown, t.quiet, t.guarded, t.emergencies, t.reverts, t.outbreaks, t.pauses, t.minorReleases,
-		t.disturbances, t.doubts, t.deadServices, t.fixes, t.undos, t.brokenByUndo, t.rated, t.rescues, strings.Join(granted, ", "))
+		t.disturbances, t.doubts, t.deadServices, t.fixes, t.undos, t.brokenByUndo, t.rated, t.rescues,
+		t.lone.runs, t.lone.installed, t.lone.doubted, t.lone.undone, strings.Join(granted, ", "))
 }
 
 func (t *yearTotals) add(l *life, c counts) {
@@ -140,6 +142,7 @@ func (t *yearTotals) add(l *life, c counts) {
 	t.rated += c.rated
 	t.rescues += c.rescues
 	t.minorReleases += c.minorReleases
+	t.lone.add(c.lone)
 	for e, n := range c.excused {
 		t.excused[e] += n
 	}

@@ -18,6 +18,9 @@ func TestYear(t *testing.T) {
 	if err != nil || total.installed == 0 || total.faults == 0 || total.shown == 0 || total.quiet == 0 || total.doubts == 0 || total.fixes == 0 {
 		t.Errorf("%v\n%s", err, out.String())
 	}
+	if total.lone.installed == 0 || total.lone.undone == 0 {
+		t.Errorf("the lone hosts had nothing to do:\n%s", out.String())
+	}
 }
 
 func TestMixedYear(t *testing.T) {

@@ -8,10 +8,8 @@ import (
 	"time"
 
 	"github.com/afloat-project/afloat/internal/agent/converge"
-	"github.com/afloat-project/afloat/internal/agent/executor"
 	"github.com/afloat-project/afloat/internal/base/humanize"
 	"github.com/afloat-project/afloat/internal/base/reason"
-	"github.com/afloat-project/afloat/internal/base/wait"
 	"github.com/afloat-project/afloat/internal/host/probe"
 	"github.com/afloat-project/afloat/internal/model/packages"
 	"github.com/afloat-project/afloat/internal/model/wire"
@@ -120,20 +118,16 @@ func (r Rules) context(ctx context.Context) context.Context {
 	return ctx
 }
 
-// carryOut takes an order to its end, and returns the action that says how it ended. Each order gets
-// a new executor, so that no result of an earlier one counts for it.
+// carryOut takes an order to its end, and returns the action that says how it ended.
 func (r *runner) carryOut(ctx context.Context, o order) (converge.Action, error) {
-	options := r.Options
-	options.Limits.Proven = r.watchOf(o)
-	exec := executor.NewRunner(options)
-	exec.Journal, r.exec = r.exec.Journal, exec
+	r.exec.Begin(r.watchOf(o))
 	ctx, cancel := context.WithCancel(r.run.Rules.context(ctx))
 	defer r.Packages.Reserve(false)
-	defer exec.Rest()
+	defer r.exec.Rest()
 	defer cancel()
-	err := exec.OfferPackages(o.Desired, o.set)
+	err := r.exec.OfferPackages(o.Desired, o.set)
 	if l := r.journal().LocalOrder; err == nil && (l == nil || l.ID != o.ID) {
-		err = exec.Record(ctx, converge.Record{Kind: converge.RecordLocalOrder, Nonce: o.ID, Desired: &o.Desired, Clean: o.Unchecked})
+		err = r.exec.Record(ctx, converge.Record{Kind: converge.RecordLocalOrder, Nonce: o.ID, Desired: &o.Desired, Clean: o.Unchecked})
 	}
 	if err != nil {
 		return converge.Action{}, err
@@ -143,7 +137,7 @@ func (r *runner) carryOut(ctx context.Context, o order) (converge.Action, error)
 
 // converge is the daemon's loop, except that it does not wait for ever.
 func (r *runner) converge(ctx context.Context, o order) (converge.Action, error) {
-	advanced := time.Now()
+	advanced := r.exec.Now()
 	for {
 		a, err := r.exec.Step(ctx)
 		if err != nil {
@@ -157,9 +151,9 @@ func (r *runner) converge(ctx context.Context, o order) (converge.Action, error)
 		working := seen.Update.Busy && seen.Update.Waiting == ""
 		watching := j.Watching() && j.Turning == converge.TurningNot
 		if a.Record.Kind != "" || working || watching {
-			advanced = time.Now()
+			advanced = r.exec.Now()
 		}
-		waited, waits := time.Since(advanced), a.Kind == converge.Wait
+		waited, waits := r.exec.Now().Sub(advanced), a.Kind == converge.Wait
 		r.report(ctx, a, watching)
 		stopped := waits && seen.Stopped && !watching
 		switch stuck := stopped || waited > stallLimit+r.VerifyWithin+r.run.Rules.Wait; {
@@ -174,7 +168,7 @@ func (r *runner) converge(ctx context.Context, o order) (converge.Action, error)
 		if waits {
 			pause = min(lookEvery, r.VerifyWithin/10)
 		}
-		if wait.Sleep(ctx, pause) != nil || ctx.Err() != nil {
+		if r.exec.Sleep(ctx, pause) != nil || ctx.Err() != nil {
 			return a, context.Cause(ctx)
 		}
 	}
@@ -216,14 +210,14 @@ func (r *runner) report(ctx context.Context, a converge.Action, watching bool) {
 // reportUnpacking shows from time to time how far the package manager has come.
 func (r *runner) reportUnpacking(ctx context.Context, a converge.Action) {
 	const every = 10 * time.Second
-	if now := time.Now(); r.step != a.Nonce {
+	if now := r.exec.Now(); r.step != a.Nonce {
 		r.step, r.stepBegan, r.shown = a.Nonce, now.Add(-2*time.Second), now // the step starts before its first report
 	}
-	if time.Since(r.shown) < every {
+	if r.exec.Now().Sub(r.shown) < every {
 		return
 	}
-	r.shown = time.Now()
-	line := "still working after " + humanize.Rounded(time.Since(r.stepBegan))
+	r.shown = r.exec.Now()
+	line := "still working after " + humanize.Rounded(r.exec.Now().Sub(r.stepBegan))
 	if done, total, last := r.Packages.Unpacked(ctx, a.Update.Work(), r.stepBegan); done > 0 {
 		line = fmt.Sprintf("unpacked %d of %d packages, last %s", done, total, last)
 	}

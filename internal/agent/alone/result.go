@@ -97,7 +97,7 @@ func (r *runner) takeOutside(troubles []converge.Trouble) {
 
 func (r *runner) takeInstall(result *wire.UpdateResult, last converge.Action, running string) ([]order, error) {
 	u := r.journal().Update
-	t, err := r.Packages.Transaction(u.Of)
+	t, err := r.exec.Transaction(u.Of)
 	if err != nil {
 		r.fail(Broken, err.Error())
 		return nil, nil
@@ -214,7 +214,7 @@ func (r *runner) takeUndo(o order, last converge.Action) error {
 		}
 	}
 	for _, w := range u.Undoes {
-		t, err := r.Packages.Transaction(w.Of)
+		t, err := r.exec.Transaction(w.Of)
 		if err != nil {
 			r.fail(Incomplete, err.Error())
 		}

@@ -34,6 +34,8 @@ type Host struct {
 	// Progress gets a line for people at each step.
 	Progress func(string)
 	Now      func() time.Time
+	// Executor is nil on a real host.
+	Executor Executor
 }
 
 // Rules are the settings that a run keeps to its end, also across a reboot.
@@ -76,7 +78,7 @@ type openRun struct {
 type runner struct {
 	Host
 	run    openRun
-	exec   *executor.Executor
+	exec   Executor
 	blocks []update.Block
 	said   string // the last line of progress
 	// step is the step of the package manager that runs, which began at stepBegan. shown is when its progress was last shown.
@@ -112,7 +114,7 @@ func (h Host) do(ctx context.Context, kind Kind, rules Rules, work func(*runner)
 		return nil, err
 	}
 	defer held.Close()
-	r := &runner{Host: h, exec: executor.NewRunner(h.Options), run: openRun{Run: Run{ID: newID(), Kind: kind, Started: h.Now().UTC()}, Rules: rules}}
+	r := &runner{Host: h, exec: h.newExecutor(), run: openRun{Run: Run{ID: newID(), Kind: kind, Started: h.Now().UTC()}, Rules: rules}}
 	damage := errors.Join(setAside[History](h.State, runsFile), setAside[openRun](h.State, openFile))
 	resumed, err := r.load(ctx)
 	if err != nil {
@@ -169,7 +171,7 @@ func (r *runner) load(ctx context.Context) (resumed bool, err error) {
 	return true, nil
 }
 
-func (r *runner) journal() *converge.Journal { return &r.exec.Journal.State }
+func (r *runner) journal() *converge.Journal { return r.exec.State() }
 
 func (r *runner) save() error { return write(r.State, openFile, &r.run) }
 
