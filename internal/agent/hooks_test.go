@@ -110,3 +110,53 @@ func TestHooksCannotStopARevert(t *testing.T) {
 	p.has("1", "")
 	p.hooksLogged("installed.d packages r1 n1 false web amd64 1 2", "installed.d packages r1 n2 true web amd64 2 1")
 }
+
+func TestHooksThatAreRefusedPreventTheDrain(t *testing.T) {
+	for _, folder := range []string{"drain.d", "installed.d", "return.d"} {
+		t.Run(folder, func(t *testing.T) {
+			p := newPackageHost(t)
+			p.hook(folder, "")
+			refused := filepath.Join(p.folder.Config, folder, "test")
+			must(t, os.Chmod(refused, 0o777))
+			p.start()
+			p.order(1, false, packages.ThenRestart, web2)
+			if r := p.wait(wire.PhaseRefused, 1, refused); r.Out {
+				t.Fatalf("a drain has begun: %+v", r)
+			}
+			p.has("1", "")
+
+			must(t, os.Chmod(refused, 0o755))
+			p.order(2, false, packages.ThenRestart, web2)
+			p.done(2)
+			p.has("2", "")
+		})
+	}
+}
+
+func TestHooksThatAreRefusedPreventADrainWithoutAnAction(t *testing.T) {
+	p := newPackageHost(t)
+	fakes := p.adjust
+	p.adjust = func(o *agent.Options) { fakes(o); o.Rotation = nil }
+	p.hook("return.d", "")
+	must(t, os.Chmod(filepath.Join(p.folder.Config, "return.d", "test"), 0o644))
+	p.start()
+	d := p.desired(1, "")
+	d.Out = true
+	p.server.order(d)
+	if r := p.wait(wire.PhaseRefused, 1, "return.d/test is not an executable file"); r.Out {
+		t.Errorf("the host is drained: %+v", r)
+	}
+}
+
+// An undo ends although a hook in installed.d fails, so such a hook must not keep a bad update on the host.
+func TestHooksThatAreRefusedAfterTheInstallationAllowARevert(t *testing.T) {
+	p := newPackageHost(t)
+	p.hook("installed.d", "")
+	p.start()
+	p.order(1, false, packages.ThenRestart, web2)
+	p.done(1)
+	must(t, os.Chmod(filepath.Join(p.folder.Config, "installed.d", "test"), 0o777))
+	p.order(2, true, packages.ThenRestart, web2)
+	p.done(2)
+	p.has("1", "")
+}

@@ -13,7 +13,7 @@ import (
 )
 
 func (c *commands) preflight() *cobra.Command {
-	var selfTest, service bool
+	var selfTest, service, hooks bool
 	cmd := &cobra.Command{
 		Use:   "preflight",
 		Short: "Check whether afloat could reboot this host now, or run a self-test",
@@ -26,7 +26,8 @@ These block a reboot until they end:
   - A logged-in user, a shutdown inhibitor (systemd-inhibit) or a running package manager.
   - A program in /etc/afloat/veto.d that fails or runs for over a minute. Its last
     output is the reason.
-  - A program in veto.d or checks.d that cannot be run, or is writable by group or others.
+  - A hook in veto.d, checks.d, drain.d or return.d that cannot be run, or that another
+    user controls.
   - A service that is running but not enabled.
   - A disk or network file system that was mounted manually. Automounts, removable media,
     FUSE file systems that a running service serves, and the volumes of Kubernetes, Docker,
@@ -42,6 +43,9 @@ These are listed but do not block a reboot:
   - Kernel modules that no device, file system, module or configuration file would load.
   - Services that still run code replaced by an update. A restart is enough for them.
     Temporary libraries and code generated in memory do not count.
+
+With --hooks, the command only checks that the agent accepts the hooks of an update.
+It runs none of them.
 
 With --self-test, the command instead proves that afloat can update this host. Use a
 spare host. The test needs root and no server, and exits with 1 if a check fails.
@@ -64,6 +68,9 @@ Attach its output to a bug report: it has no settings, keys or URLs.`,
 			if selfTest {
 				return c.selfTest(cmd)
 			}
+			if hooks {
+				return c.checkHooks(cmd)
+			}
 			l, err := c.local(cmd)
 			if err != nil {
 				return err
@@ -80,6 +87,8 @@ Attach its output to a bug report: it has no settings, keys or URLs.`,
 		},
 	}
 	cmd.Flags().BoolVar(&selfTest, "self-test", false, "update, break and revert a generated package, and check the programs that the agent calls")
+	cmd.Flags().BoolVar(&hooks, "hooks", false, "only name the hooks that the agent refuses to run, and exit with 1 if there are any")
+	cmd.MarkFlagsMutuallyExclusive("hooks", "self-test")
 	cmd.Flags().BoolVar(&service, selftest.ServiceFlag, false, "run the service of the self-test's package")
 	cmd.Flags().Lookup(selftest.ServiceFlag).Hidden = true
 	return output.AddFlags(cmd)

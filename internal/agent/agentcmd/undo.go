@@ -8,6 +8,7 @@ import (
 
 	"github.com/afloat-project/afloat/internal/agent"
 	"github.com/afloat-project/afloat/internal/agent/alone"
+	"github.com/afloat-project/afloat/internal/agent/executor"
 	"github.com/afloat-project/afloat/internal/base/flags"
 	"github.com/afloat-project/afloat/internal/base/output"
 	"github.com/afloat-project/afloat/internal/model/packages"
@@ -67,7 +68,8 @@ func (c *commands) previewUndo(cmd *cobra.Command, req alone.UndoRequest) error 
 	if err != nil {
 		return err
 	}
-	return output.Printf(cmd, p, "%s\nDry run: nothing was changed.\n", strings.Join(p.Lines(), "\n"))
+	err = output.Printf(cmd, p, "%s\nDry run: nothing was changed.\n", strings.Join(p.Lines(), "\n"))
+	return cmp.Or(err, refusalOf(executor.NewRunner(host.Options).RefusedUndoHooks()))
 }
 
 func (c *commands) unblock() *cobra.Command {

@@ -100,6 +100,8 @@ type Preview struct {
 	RebootFor []string `json:"reboot_for,omitempty"`
 	Reboots   bool     `json:"reboots"`
 	Warnings  []string `json:"warnings,omitempty"`
+	// RefusedHooks is why the agent would not run some hooks. The update would then fail before it changes anything.
+	RefusedHooks []string `json:"refused_hooks,omitempty"`
 }
 
 func changeOf(u packages.Update) Change {
@@ -130,7 +132,7 @@ func (h Host) Preview(ctx context.Context, req Request) (*Preview, error) {
 		return nil, err
 	}
 	due := withoutLasting(h.pending(ctx, state.Blocks), state.Runs, bootID)
-	p := &Preview{Refreshed: c.refreshed, Install: []Change{}, LeftOut: c.held(), RebootDue: rebootReasons(due)}
+	p := &Preview{Refreshed: c.refreshed, Install: []Change{}, LeftOut: c.held(), RebootDue: rebootReasons(due), RefusedHooks: exec.RefusedHooks()}
 	if req.Kind == KindUpdate { // status only counts the updates
 		p.Warnings, _ = h.warnings(ctx, req, &c)
 	}

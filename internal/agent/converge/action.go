@@ -211,6 +211,8 @@ type Observed struct {
 	OutBy string
 	// OutLacking says what the way out of rotation, or back, waits for, if that is known.
 	OutLacking string
+	// RefusedHooks is why the agent would not run a hook between the start and the end of a drain, or "".
+	RefusedHooks string
 	// Default is the release that a boot takes which nobody ordered, "" if not known.
 	Default string
 	// ShortBoot is the nonce of the order whose newest reboot was by kexec or soft, until its health checks pass.

@@ -259,6 +259,9 @@ func (t *turn) leave() bool {
 	if t.j.Turning == TurningOut {
 		return t.do(a)
 	}
+	if t.o.RefusedHooks != "" && !t.j.Update.Active() { // an update that has begun must end, in or out of rotation
+		return t.refuseOrder("cannot begin a drain that could not end: %s", t.o.RefusedHooks)
+	}
 	if t.j.Desired.Rollout != "" {
 		if t.holdsPermit(wire.PhaseWaiting) {
 			return true

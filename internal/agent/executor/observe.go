@@ -41,7 +41,7 @@ func (h *Executor) Observe(j converge.Journal) (converge.Observed, time.Duration
 		o.Blind = h.daemon.Blind()
 	}
 	h.hands.seen.into(&o)
-	o.ShortBoot = h.shortBoot()
+	o.ShortBoot, o.RefusedHooks = h.shortBoot(), h.undrainable(&j)
 	if h.hands.checks != nil {
 		o.Trials = &h.hands.trials.seen
 	}

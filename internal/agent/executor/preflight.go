@@ -35,6 +35,7 @@ func (h *Executor) Preflight(ctx context.Context) (Preflight, error) {
 	p := Preflight{
 		Stale: stale, Objections: hands.checks.Objections(ctx, h.config), Losses: lost, Wrong: hands.checks.Checks(ctx, h.config),
 	}
+	p.Objections = append(p.Objections, h.refusedIn(rotationHooks)...)
 	if err := hands.Boots.Able(); err != nil {
 		p.Unable = err.Error()
 	}

@@ -11,8 +11,8 @@ import (
 // and may run beside the other methods.
 func (r *Rotation) Check(ctx context.Context) (configured bool, err error) {
 	c, _, err := r.load()
-	if err == nil && c.Provider != "" {
-		err = hook.Check(c.Provider)
+	if err == nil {
+		err = r.CheckProvider()
 	}
 	if err == nil {
 		_, err = lookAt(ctx, c.Servers)
@@ -24,6 +24,15 @@ func (r *Rotation) Check(ctx context.Context) (configured bool, err error) {
 		err = r.checkURL(ctx, c.HealthURL)
 	}
 	return len(c.Servers) > 0 || c.HealthURL != nil || len(c.Units) > 0 || c.Provider != "", err
+}
+
+// CheckProvider returns why the agent would not run the configured provider, or nil.
+func (r *Rotation) CheckProvider() error {
+	c, _ := r.Config() // invalid settings fail the drain before it changes anything
+	if c.Provider == "" {
+		return nil
+	}
+	return hook.Check(c.Provider)
 }
 
 // checkLevel returns an error if the socket answers queries but would refuse to change a server.
