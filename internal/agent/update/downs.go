@@ -108,8 +108,8 @@ func (d Downs) Lacks(service string, stops []Stop) bool {
 type down struct {
 	unit.Service
 	requested bool
-	// own is set if the update changes the package of its unit file or script.
-	own bool
+	// scripted is set if a package of the update may have stopped it: see stopContext.byPackage.
+	scripted bool
 }
 
 // Downs finds out who has taken services down since an update began. of is zero for another kind of change.
@@ -202,22 +202,21 @@ func (u *Updater) lastEnd(ctx context.Context, name string) unit.End {
 }
 
 func (u *Updater) describeDown(ctx context.Context, s unit.Service, changes []pkgmgr.Change, scope Scope) down {
-	d := down{Service: s}
+	d, asked := down{Service: s}, time.Now()
 	if end := u.lastEnd(ctx, s.Name); end.Requested && s.State != unit.Looping {
 		d.requested = true
 		if d.Left == unit.Never { // systemd forgets a stopped unit that nothing refers to
-			d.Left = end.Age
+			d.Left, d.Seen = end.Age, asked
 		}
 	}
 	if d.Left < scope.Changing && u.Origins != nil {
-		own, _, _ := u.Origins.Of(ctx, s.Name)
-		d.own = slices.ContainsFunc(changes, func(c pkgmgr.Change) bool { return slices.Contains(own, c.Name) })
+		d.scripted = u.stopContextOf(ctx, d, d.Seen.Add(-d.Left), changes, scope).byPackage()
 	}
 	return d
 }
 
 // sortDowns decides whose each stop is. systemd does not record who asked for one, so a clean stop is afloat's
-// only if it fell into the package manager's step, and the unit belongs to or depends on something changed.
+// only if a package's script may have caused it, or the unit depends on a service that the change took down.
 func sortDowns(all []down, services []unit.Service, scope Scope, settle time.Duration) Downs {
 	d := Downs{Services: services}
 	var failed, open []down
@@ -225,7 +224,7 @@ func sortDowns(all []down, services []unit.Service, scope Scope, settle time.Dur
 		clean, meantToRun := s.requested || s.State == unit.Stopped || s.ShutDown, s.Resident || s.ShutDown
 		daemonExited := !s.requested && meantToRun && !s.Task
 		neverSettled := daemonExited && s.Age < scope.Running && s.Age-s.Left < settle
-		byPackage := s.own && (s.requested || meantToRun)
+		byPackage := s.scripted && (s.requested || meantToRun)
 		instance := strings.Contains(s.Name, "@") // a package cannot be expected to start the instances that an administrator has made
 		switch {
 		case !clean, neverSettled:

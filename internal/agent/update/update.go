@@ -97,6 +97,7 @@ type Updater struct {
 	// changes counts the calls of Change, and listed is that count at the last listing.
 	changes, listed atomic.Int64
 	tidy            atomic.Pointer[[]converge.InstalledSet] // see TidyKernels
+	scripts         atomic.Pointer[scriptRuns]
 }
 
 // prepared is the last successful Prepare. It holds until the package database changes, so the
@@ -263,10 +264,12 @@ func (u *Updater) Change(ctx context.Context, w converge.Work, fallback string) 
 		t = withoutUnsavedKernelTools(t)
 	}
 	change := func(ctx context.Context, t pkgmgr.Transaction) error {
-		if w.Undo {
-			return u.Guard.Undo(ctx, t, u.byDatabase(u.Installer.Undo))
-		}
-		return u.Guard.Install(ctx, w.Of.Nonce, t, u.byDatabase(u.Installer.Install))
+		return u.recordingScripts(w.Of.Nonce, func() error {
+			if w.Undo {
+				return u.Guard.Undo(ctx, t, u.byDatabase(u.Installer.Undo))
+			}
+			return u.Guard.Install(ctx, w.Of.Nonce, t, u.byDatabase(u.Installer.Install))
+		})
 	}
 	return u.exclusive(ctx, func() error {
 		u.prepared = prepared{}

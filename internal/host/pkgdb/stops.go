@@ -2,6 +2,7 @@ package pkgdb
 
 import (
 	"bytes"
+	"context"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -10,6 +11,7 @@ import (
 	"github.com/afloat-project/afloat/internal/base/input"
 	"github.com/afloat-project/afloat/internal/base/lazy"
 	"github.com/afloat-project/afloat/internal/base/safefile"
+	"github.com/afloat-project/afloat/internal/model/packages"
 )
 
 // Stoppers returns the installed packages whose scripts stop something before an update is unpacked, each with the
@@ -36,7 +38,7 @@ func (d Database) commands(scripts string, command *regexp.Regexp, hints ...stri
 		if !slices.ContainsFunc(hints, func(hint string) bool { return bytes.Contains(script, []byte(hint)) }) {
 			continue
 		}
-		name, _, _ := strings.Cut(strings.TrimSuffix(filepath.Base(file), filepath.Ext(file)), ":")
+		name := packageOfScript(file)
 		if words := runsOnUpgrade(string(script), command); len(words) > 0 {
 			found[name] = append(found[name], words...)
 		}
@@ -92,7 +94,7 @@ func runsOnUpgrade(script string, command *regexp.Regexp) (words []string) {
 		guarded := strings.HasPrefix(line, "[") && skipsUpgrade(line)
 		runs := !guarded && !slices.ContainsFunc(open, func(b block) bool { return b.skipped })
 		if runs && first != "echo" && command.MatchString(line) {
-			words = append(words, strings.FieldsFunc(loop+" "+line, func(c rune) bool { return strings.ContainsRune(" \t'\";", c) })...)
+			words = append(words, shellWords(loop+" "+line)...)
 		}
 		if strings.HasSuffix(line, "; done") {
 			loop = ""
@@ -102,4 +104,43 @@ func runsOnUpgrade(script string, command *regexp.Regexp) (words []string) {
 		}
 	}
 	return words
+}
+
+// StopsUnit reports whether a script of one of some installed packages has a command that stops a unit by its name.
+// Of an RPM package, it reads only the script that runs at the end of a transaction.
+func (d Database) StopsUnit(ctx context.Context, names []string, unit string) bool {
+	isUnit := func(word string) bool { return word == unit || word+".service" == unit }
+	for line := range strings.Lines(d.scriptsOf(ctx, names)) {
+		command, _, _ := strings.Cut(" "+line, " #")
+		if stopCommand().MatchString(command) && slices.ContainsFunc(shellWords(command), isUnit) {
+			return true
+		}
+	}
+	return false
+}
+
+// scriptsOf leaves out what it cannot read, because a package may have just been removed.
+func (d Database) scriptsOf(ctx context.Context, names []string) string {
+	if d.Format == packages.RPM {
+		text, _ := d.Ask(ctx, "rpm", append([]string{"--query", "--nosignature", "--nodigest", "--queryformat", `%{POSTTRANS}\n`, "--"}, names...)...)
+		return text
+	}
+	var text strings.Builder
+	files, _ := filepath.Glob(filepath.Join(d.Root, "var/lib/dpkg/info/*.p[ro][es]*")) // the pattern is valid
+	for _, file := range files {
+		if slices.Contains(names, packageOfScript(file)) {
+			script, _ := safefile.Bytes(file, input.MaxSettings)
+			text.WriteString(string(script) + "\n")
+		}
+	}
+	return text.String()
+}
+
+func packageOfScript(file string) string {
+	name, _, _ := strings.Cut(strings.TrimSuffix(filepath.Base(file), filepath.Ext(file)), ":")
+	return name
+}
+
+func shellWords(line string) []string {
+	return strings.FieldsFunc(line, func(c rune) bool { return strings.ContainsRune(" \t\n'\";", c) })
 }

@@ -44,6 +44,8 @@ type Service struct {
 	Resident bool
 	// Left is the time since it last left the active state, or Never.
 	Left time.Duration
+	// Seen is the moment from which Age and Left count back.
+	Seen time.Time
 	// ShutDown is set if it is Failed although its main process has run, and has ended as it does when it is told to.
 	// PostgreSQL ends so after pg_ctl, because its ExecStop finds nothing to stop.
 	ShutDown bool
@@ -108,10 +110,13 @@ func (s *Systemd) Services(ctx context.Context, names ...string) ([]Service, err
 	if err := unix.ClockGettime(unix.CLOCK_MONOTONIC, &now); err != nil {
 		return nil, fmt.Errorf("read clock: %w", err)
 	}
+	seen := time.Now()
 	var all []Service
 	for part := range strings.SplitSeq(text, "\n\n") {
 		if u := parse(part); u["LoadState"] == "loaded" && provides(u["Id"]) {
-			all = append(all, serviceOf(u, time.Duration(now.Nano())))
+			service := serviceOf(u, time.Duration(now.Nano()))
+			service.Seen = seen
+			all = append(all, service)
 		}
 	}
 	ordering.Sort(all, func(a, b Service) int { return strings.Compare(a.Name, b.Name) })
