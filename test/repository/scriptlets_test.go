@@ -78,6 +78,15 @@ func TestOnlyRemovalHandsBack(t *testing.T) {
 	}
 }
 
+func TestAnUpgradeChecksTheHooks(t *testing.T) {
+	agent := map[string]string{"usr/bin/afloat-agent": "#!/bin/sh\necho \"$*\" >>\"$DPKG_ROOT/calls\"\nexit 1\n"}
+	for call, want := range map[string]bool{"postinst configure 1.0": true, "postinst 2": true, "postinst configure": false, "postinst 1": false} {
+		if calls, _ := scriptlet(t, "agent/"+call, "0", agent); strings.Contains(calls, "preflight --hooks") != want {
+			t.Errorf("%s ran:\n%s", call, calls)
+		}
+	}
+}
+
 func TestScriptletsFollowPolicyRCD(t *testing.T) {
 	if _, err := os.Stat("/usr/bin/deb-systemd-invoke"); err != nil {
 		t.Skip("needs Debian's deb-systemd-invoke")
