@@ -6,9 +6,10 @@ import (
 	"fmt"
 	"maps"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
+
+	"github.com/afloat-project/afloat/internal/base/lazy"
 )
 
 // Join is what a guest's agent needs to join a server.
@@ -109,12 +110,12 @@ func (h *Host) configureAgent(ctx context.Context, flags []string) error {
 	return err
 }
 
-var agentFlag = regexp.MustCompile(`--([^= ]+)(?:=(\S*)| ([^- ]\S*))?`)
+var agentFlag = lazy.Regexp(`--([^= ]+)(?:=(\S*)| ([^- ]\S*))?`)
 
 // settingsOf converts flags to lines of agent.yaml. The last use of a flag counts.
 func settingsOf(flags []string) string {
 	lines := map[string]string{}
-	for _, m := range agentFlag.FindAllStringSubmatch(strings.Join(flags, " "), -1) {
+	for _, m := range agentFlag().FindAllStringSubmatch(strings.Join(flags, " "), -1) {
 		if lines[m[1]] = fmt.Sprintf("%s: %q\n", m[1], cmp.Or(m[2], m[3], "true")); strings.HasSuffix(m[0], "=") {
 			delete(lines, m[1]) // agent.yaml has no empty values
 		}

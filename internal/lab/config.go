@@ -4,7 +4,8 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"regexp"
+
+	"github.com/afloat-project/afloat/internal/base/lazy"
 )
 
 // Config is what a lab is made of. Zero sizes take the defaults below.
@@ -72,7 +73,7 @@ func (c Config) labFiles() map[string]string {
 	return files
 }
 
-var hostName = regexp.MustCompile(`^[a-z0-9][a-z0-9-]{0,31}$`)
+var hostName = lazy.Regexp(`^[a-z0-9][a-z0-9-]{0,31}$`)
 
 func (c Config) validate() error {
 	switch {
@@ -92,7 +93,7 @@ func (c Config) validate() error {
 	}
 	seen := map[string]bool{}
 	for _, h := range c.Hosts {
-		if !hostName.MatchString(h.Name) {
+		if !hostName().MatchString(h.Name) {
 			return fmt.Errorf("host name %q: expected 1 to 32 characters from a-z, 0-9 and -", h.Name)
 		}
 		if seen[h.Name] {

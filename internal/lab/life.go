@@ -5,11 +5,12 @@ import (
 	_ "embed"
 	"fmt"
 	"maps"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/afloat-project/afloat/internal/base/lazy"
 )
 
 //go:embed life.sh
@@ -189,7 +190,7 @@ func between(readings []string) time.Duration {
 }
 
 // alarms are the kernel's words for what must not happen.
-var alarms = regexp.MustCompile(`WARNING: |BUG: |Oops|general protection|` + trace + `|INFO: task |rcu: INFO|unable to handle|` +
+var alarms = lazy.Regexp(`WARNING: |BUG: |Oops|general protection|` + trace + `|INFO: task |rcu: INFO|unable to handle|` +
 	`livepatch: .*(fail|cannot|unable|error)|Unknown symbol|[iI]nvalid relocation`)
 
 // trace follows a warning.
@@ -201,7 +202,7 @@ func (l Life) alarm(log string) string {
 	announced := false
 	for line := range strings.Lines(log) {
 		switch {
-		case !alarms.MatchString(line), announced && strings.Contains(line, trace):
+		case !alarms().MatchString(line), announced && strings.Contains(line, trace):
 		case l.Warns != "" && !announced && strings.Contains(line, l.Warns):
 			announced = true
 		default:

@@ -29,30 +29,30 @@ func (d DateTime) End() time.Time {
 var ErrNotDate = errors.New("not a date")
 
 // dateForms match the date at the start of a text. In the last, a and b are the day and the month in either order.
-var dateForms = []*regexp.Regexp{
-	regexp.MustCompile(`^(?P<y>[0-9]{4})[-/.](?P<m>[0-9]{1,2})[-/.](?P<d>[0-9]{1,2})`),
-	regexp.MustCompile(`^(?P<y>[0-9]{4})(?P<m>[0-9]{2})(?P<d>[0-9]{2})`),
-	regexp.MustCompile(`(?i)^(?P<d>[0-9]{1,2})(?:st|nd|rd|th|\.)?[ /-]?(?P<m>[a-z]{3,9})\.?,?[ /-]?(?P<y>[0-9]{4})`),
-	regexp.MustCompile(`(?i)^(?P<m>[a-z]{3,9})\.? (?P<d>[0-9]{1,2})(?:st|nd|rd|th)?,? (?P<y>[0-9]{4})`),
-	regexp.MustCompile(`^(?P<a>[0-9]{1,2})[-/.](?P<b>[0-9]{1,2})[-/.](?P<y>[0-9]{4}|[0-9]{2})`),
+var dateForms = []func() *regexp.Regexp{
+	lazy.Regexp(`^(?P<y>[0-9]{4})[-/.](?P<m>[0-9]{1,2})[-/.](?P<d>[0-9]{1,2})`),
+	lazy.Regexp(`^(?P<y>[0-9]{4})(?P<m>[0-9]{2})(?P<d>[0-9]{2})`),
+	lazy.Regexp(`(?i)^(?P<d>[0-9]{1,2})(?:st|nd|rd|th|\.)?[ /-]?(?P<m>[a-z]{3,9})\.?,?[ /-]?(?P<y>[0-9]{4})`),
+	lazy.Regexp(`(?i)^(?P<m>[a-z]{3,9})\.? (?P<d>[0-9]{1,2})(?:st|nd|rd|th)?,? (?P<y>[0-9]{4})`),
+	lazy.Regexp(`^(?P<a>[0-9]{1,2})[-/.](?P<b>[0-9]{1,2})[-/.](?P<y>[0-9]{4}|[0-9]{2})`),
 }
 
 var (
-	leadingWord = regexp.MustCompile(`^([A-Za-z]{3,9}),? `)
+	leadingWord = lazy.Regexp(`^([A-Za-z]{3,9}),? `)
 	afterDate   = lazy.Regexp(`(?i)^(?:(?:T|,? |,? at )(` + clockForm + `) ?| |$)([a-z+-][ -~]*)?$`)
-	spaces      = regexp.MustCompile(`[ \t]+`)
+	spaces      = lazy.Regexp(`[ \t]+`)
 )
 
 // ParseDateTime reads a date, an optional time of day and an optional time zone, such as
 // 2027-01-08, "8 Jan 2027 5pm Europe/Paris" or an RFC 3339 time. Zone is nil if none was given.
 func ParseDateTime(s string) (d DateTime, err error) {
-	text := spaces.ReplaceAllString(strings.TrimSpace(s), " ")
+	text := spaces().ReplaceAllString(strings.TrimSpace(s), " ")
 	if t, err := time.Parse(time.RFC3339, text); err == nil {
 		_, offset := t.Zone()
 		return DateTime{Wall: t.UTC().Add(time.Duration(offset) * time.Second), Zone: time.FixedZone("", offset)}, nil
 	}
 	weekday := time.Weekday(-1)
-	if m := leadingWord.FindStringSubmatch(text); m != nil {
+	if m := leadingWord().FindStringSubmatch(text); m != nil {
 		if named, err := ParseWeekday(m[1]); err == nil {
 			weekday, text = named, text[len(m[0]):]
 		}
@@ -83,12 +83,12 @@ func ParseDateTime(s string) (d DateTime, err error) {
 // cutDate reads the date at the start of text.
 func cutDate(text string) (date time.Time, rest string, err error) {
 	for _, form := range dateForms {
-		m := form.FindStringSubmatch(text)
+		m := form().FindStringSubmatch(text)
 		if m == nil {
 			continue
 		}
 		part := map[string]string{}
-		for i, name := range form.SubexpNames() {
+		for i, name := range form().SubexpNames() {
 			part[name] = m[i]
 		}
 		year, month, dayOfMonth := number(part["y"]), monthNumber(part["m"]), number(part["d"])
@@ -125,8 +125,8 @@ func monthNumber(s string) int {
 }
 
 var (
-	yearFirst = regexp.MustCompile(`^([0-9]{4})[-/. ]?([0-9]{1,2}|[a-z]+)$`)
-	yearLast  = regexp.MustCompile(`^([0-9]{1,2}|[a-z]+),?[-/. ]([0-9]{4})$`)
+	yearFirst = lazy.Regexp(`^([0-9]{4})[-/. ]?([0-9]{1,2}|[a-z]+)$`)
+	yearLast  = lazy.Regexp(`^([0-9]{1,2}|[a-z]+),?[-/. ]([0-9]{4})$`)
 )
 
 // ParseMonth returns the start of a calendar month in UTC: last, current, 2026-11, "Nov 2026", or
@@ -135,7 +135,7 @@ func ParseMonth(s string, now time.Time) (time.Time, error) {
 	year, current, _ := now.UTC().Date()
 	text := strings.TrimSuffix(strings.ToLower(strings.TrimSpace(s)), " month")
 	month := 0
-	switch first, last := yearFirst.FindStringSubmatch(text), yearLast.FindStringSubmatch(text); {
+	switch first, last := yearFirst().FindStringSubmatch(text), yearLast().FindStringSubmatch(text); {
 	case text == "current" || text == "this":
 		month = int(current)
 	case text == "last" || text == "previous":

@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"math"
-	"regexp"
 	"strconv"
 	"strings"
 	"time"
@@ -48,10 +47,10 @@ const decimal = `([0-9]+(?:[.,][0-9]+|\.)?|\.[0-9]+)`
 
 var (
 	durationTerm = lazy.Regexp(`^` + decimal + ` *(\pL+)(?:,? +(?i:and +)?|,)?`)
-	isoDuration  = regexp.MustCompile(strings.ReplaceAll(`(?i)^P(?:#Y)?(?:#M)?(?:#W)?(?:#D)?(?:T(?:#H)?(?:#M)?(?:#S)?)?$`, "#", decimal))
-	stopwatch    = regexp.MustCompile(`^([0-9]+):([0-5][0-9])(?::([0-5][0-9]))?$`)
-	commaGroup   = regexp.MustCompile(`[0-9],[0-9]{3}`)
-	article      = regexp.MustCompile(`(?i)^(an?|one) +`)
+	isoDuration  = lazy.Regexp(strings.ReplaceAll(`(?i)^P(?:#Y)?(?:#M)?(?:#W)?(?:#D)?(?:T(?:#H)?(?:#M)?(?:#S)?)?$`, "#", decimal))
+	stopwatch    = lazy.Regexp(`^([0-9]+):([0-5][0-9])(?::([0-5][0-9]))?$`)
+	commaGroup   = lazy.Regexp(`[0-9],[0-9]{3}`)
+	article      = lazy.Regexp(`(?i)^(an?|one) +`)
 )
 
 // ParseDuration reads what time.ParseDuration reads, and also longer units (7d, 2w), units in any
@@ -66,8 +65,8 @@ func ParseDuration(s string) (time.Duration, error) {
 	if strings.HasPrefix(text, "-") || strings.HasPrefix(text, "+") {
 		sign, text = text[:1], text[1:]
 	}
-	switch clock, iso := stopwatch.FindStringSubmatch(text), isoDuration.FindStringSubmatch(text); {
-	case commaGroup.MatchString(text):
+	switch clock, iso := stopwatch().FindStringSubmatch(text), isoDuration().FindStringSubmatch(text); {
+	case commaGroup().MatchString(text):
 		return 0, ambiguous(s, "write the number without a comma")
 	case clock != nil && clock[3] == "":
 		return 0, ambiguous(s, "write %sh%sm or %[1]sm%[2]ss", clock[1], clock[2])
@@ -81,7 +80,7 @@ func ParseDuration(s string) (time.Duration, error) {
 			}
 		}
 	}
-	terms, err := goTerms(s, article.ReplaceAllString(text, "1"))
+	terms, err := goTerms(s, article().ReplaceAllString(text, "1"))
 	if err != nil {
 		return 0, err
 	}

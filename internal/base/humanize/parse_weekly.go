@@ -3,7 +3,6 @@ package humanize
 import (
 	"errors"
 	"fmt"
-	"regexp"
 	"strings"
 	"time"
 
@@ -26,7 +25,7 @@ const hoursSeparator = `(?:-|\.\.| *- +| +\.\. +| +to +)`
 var (
 	weeklyForm = lazy.Regexp(`(?i)^([a-z][a-z,&/. -]*?),? +(?:at +|from +)?(` + clockForm + `)(?:` + hoursSeparator + `(` + clockForm + `))?(?: *([a-z+][ -~]*)| +(-[0-9:]+))?$`)
 	timeFirst  = lazy.Regexp(`(?i)^(?:at +|from +)?(` + clockForm + `(?:` + hoursSeparator + clockForm + `)?),? +([a-z][ -~]*)$`)
-	dayRange   = regexp.MustCompile(`(?i) *(?:-|\.\.) *| +(?:to|through|thru) +`)
+	dayRange   = lazy.Regexp(`(?i) *(?:-|\.\.) *| +(?:to|through|thru) +`)
 	dayGroups  = map[string]string{
 		"daily": "sun-sat", "everyday": "sun-sat", "day": "sun-sat",
 		"weekday": "mon-fri", "weekdays": "mon-fri", "weekend": "sat-sun", "weekends": "sat-sun",
@@ -82,7 +81,7 @@ func CutDays(s string) (days, zone string, ok bool) {
 
 // parseDays reads days and ranges of days, such as "Tue, Thu", "Mon-Fri" or "daily".
 func parseDays(s string) (days [7]bool, err error) {
-	text := dayRange.ReplaceAllString(s, "-")
+	text := dayRange().ReplaceAllString(s, "-")
 	for _, part := range strings.FieldsFunc(text, func(r rune) bool { return strings.ContainsRune(", &/", r) }) {
 		word := strings.ToLower(part)
 		if word == "every" || word == "on" || word == "and" {

@@ -3,16 +3,17 @@ package humanize
 import (
 	"cmp"
 	"fmt"
-	"regexp"
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/afloat-project/afloat/internal/base/lazy"
 )
 
 var (
-	zoneOffset   = regexp.MustCompile(`(?i)^(UTC|GMT)? ?([+-])([0-9]{1,2})(?::?([0-5][0-9]))?$`)
-	zoneWord     = regexp.MustCompile(`[a-z]+`)
-	abbreviation = regexp.MustCompile(`(?i)^[a-z]{1,4}t$`)
+	zoneOffset   = lazy.Regexp(`(?i)^(UTC|GMT)? ?([+-])([0-9]{1,2})(?::?([0-5][0-9]))?$`)
+	zoneWord     = lazy.Regexp(`[a-z]+`)
+	abbreviation = lazy.Regexp(`(?i)^[a-z]{1,4}t$`)
 )
 
 // irregularWords are the words in the time zone database that do not have exactly one capital, at their start.
@@ -35,14 +36,14 @@ func ParseZone(s string) (*time.Location, error) {
 		return time.UTC, nil
 	}
 	lower := strings.ToLower(strings.ReplaceAll(name, " ", "_"))
-	for _, spelling := range []string{zoneWord.ReplaceAllStringFunc(lower, capitalize), strings.ToUpper(name)} {
+	for _, spelling := range []string{zoneWord().ReplaceAllStringFunc(lower, capitalize), strings.ToUpper(name)} {
 		if zone, err := time.LoadLocation(spelling); err == nil && spelling != "Local" {
 			return zone, nil
 		}
 	}
-	m := zoneOffset.FindStringSubmatch(name)
+	m := zoneOffset().FindStringSubmatch(name)
 	switch {
-	case abbreviation.MatchString(name):
+	case abbreviation().MatchString(name):
 		return nil, fmt.Errorf("unknown time zone %q: abbreviations are %w, so use a name such as Europe/Paris, or an offset such as +02:00", name, ErrAmbiguous)
 	case m == nil || number(m[3]) > 14:
 		return nil, fmt.Errorf("unknown time zone %.60q: expected a name such as Europe/Paris or UTC, or an offset such as +02:00", name)

@@ -6,10 +6,11 @@ import (
 	"maps"
 	"math"
 	"reflect"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/afloat-project/afloat/internal/base/lazy"
 )
 
 // Unmarshaler is a type that decodes itself.
@@ -157,7 +158,7 @@ func fieldReaders(v reflect.Value) map[string]func(*Node) error {
 }
 
 // thousands matches a number whose dot may be a decimal point or a thousands separator.
-var thousands = regexp.MustCompile(`^[1-9][0-9]{0,2}\.[0-9]{3}$`)
+var thousands = lazy.Regexp(`^[1-9][0-9]{0,2}\.[0-9]{3}$`)
 
 func decodeScalar(n *Node, v reflect.Value) error {
 	if err := n.Want(Scalar); err != nil {
@@ -180,7 +181,7 @@ func decodeScalar(n *Node, v reflect.Value) error {
 		v.SetFloat(value)
 	case reflect.Int:
 		value, ok := number(n.Text)
-		if thousands.MatchString(n.Text) {
+		if thousands().MatchString(n.Text) {
 			return n.Errorf("%q is ambiguous: write a whole number without a dot", n.Text)
 		}
 		if !ok || value != math.Trunc(value) || math.Abs(value) > 1<<53 {

@@ -1,9 +1,10 @@
 package syntax
 
 import (
-	"regexp"
 	"strconv"
 	"strings"
+
+	"github.com/afloat-project/afloat/internal/base/lazy"
 )
 
 // Format returns the node as block YAML without comments, anchors or merge keys.
@@ -38,11 +39,11 @@ func (n *Node) inline() (text string, ok bool) {
 	return [...]string{Null: "null", Scalar: quote(n.Text), List: "[]", Mapping: "{}"}[n.Kind], len(n.Items)+len(n.Fields) == 0
 }
 
-var plainScalar = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._/%=-]*$`)
+var plainScalar = lazy.Regexp(`^[A-Za-z0-9][A-Za-z0-9._/%=-]*$`)
 
 // quote relies on Go's escapes being a subset of YAML's.
 func quote(s string) string {
-	if plainScalar.MatchString(s) && !strings.EqualFold(s, "null") {
+	if plainScalar().MatchString(s) && !strings.EqualFold(s, "null") {
 		return s
 	}
 	return strconv.Quote(s)

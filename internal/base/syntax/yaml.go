@@ -3,7 +3,6 @@ package syntax
 import (
 	"cmp"
 	"errors"
-	"regexp"
 	"strings"
 	"unicode/utf8"
 
@@ -12,6 +11,8 @@ import (
 	"github.com/goccy/go-yaml/lexer"
 	"github.com/goccy/go-yaml/parser"
 	"github.com/goccy/go-yaml/token"
+
+	"github.com/afloat-project/afloat/internal/base/lazy"
 )
 
 // Kind is the shape of a Node.
@@ -82,14 +83,14 @@ func YAML(data []byte) (root *Node, err error) {
 	return b.build(file.Docs[0].Body, 0)
 }
 
-var duplicateKey = regexp.MustCompile(`^mapping key "(.*)" already defined`)
+var duplicateKey = lazy.Regexp(`^mapping key "(.*)" already defined`)
 
 func parserError(err error, text string) error {
 	e, ok := errors.AsType[yaml.Error](err)
 	if !ok {
 		return &Error{Msg: "cannot be read as YAML: " + err.Error()}
 	}
-	if m := duplicateKey.FindStringSubmatch(e.GetMessage()); m != nil {
+	if m := duplicateKey().FindStringSubmatch(e.GetMessage()); m != nil {
 		return at(e.GetToken()).Errorf("%s is given twice", m[1])
 	}
 	where, message := at(e.GetToken()), e.GetMessage()
@@ -99,7 +100,7 @@ func parserError(err error, text string) error {
 	return where.Errorf("cannot be read as YAML: %s", cmp.Or(likelyCause(text, where.Line, message), message))
 }
 
-var reservedStart = regexp.MustCompile(`^(- +|[\w.-]+: +)+[*@%]`)
+var reservedStart = lazy.Regexp(`^(- +|[\w.-]+: +)+[*@%]`)
 
 // likelyCause names a mistake in a line for which the parser's own message does not help.
 func likelyCause(text string, number int, message string) string {
@@ -117,7 +118,7 @@ func likelyCause(text string, number int, message string) string {
 		return "the line has a non-breaking space (U+00A0): type a plain one"
 	case strings.Contains(strings.TrimSuffix(line, content), "\t") && strings.Contains(message, "'\t'"):
 		return "the line is indented with a tab: use spaces"
-	case reservedStart.MatchString(content):
+	case reservedStart().MatchString(content):
 		return "a value that starts with *, @ or % must be in quotes"
 	case hasBareBrackets(content):
 		return "a value that has [ ], such as an IPv6 address, must be in quotes"

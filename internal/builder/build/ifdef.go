@@ -1,15 +1,15 @@
 package build
 
 import (
-	"regexp"
 	"slices"
 	"strings"
 
+	"github.com/afloat-project/afloat/internal/base/lazy"
 	"github.com/afloat-project/afloat/internal/builder/ledger"
 )
 
 // option is a condition on a single option of the kernel's configuration.
-var option = regexp.MustCompile(`^#\s*(ifdef|ifndef|if)\s+(?:defined\s*\(?\s*|IS_ENABLED\s*\(\s*)?(CONFIG_\w+)\s*\)?\s*(?:/[/*].*)?$`)
+var option = lazy.Regexp(`^#\s*(ifdef|ifndef|if)\s+(?:defined\s*\(?\s*|IS_ENABLED\s*\(\s*)?(CONFIG_\w+)\s*\)?\s*(?:/[/*].*)?$`)
 
 // switchedOff accounts for the hunks of which the kernel's configuration leaves all lines out.
 func (b *builder) switchedOff() ([]ledger.Entry, error) {
@@ -68,7 +68,7 @@ func offLines(lines []string, config map[string]string) []string {
 		case !strings.HasPrefix(line, "#"):
 		case strings.HasPrefix(word, "if"):
 			p := part{}
-			if m := option.FindStringSubmatch(line); m != nil {
+			if m := option().FindStringSubmatch(line); m != nil {
 				p.option = m[2]
 				if enabled := defined(m[2], strings.Contains(line, "IS_ENABLED"), config); enabled == (m[1] == "ifndef") {
 					p.off = m[2]

@@ -9,10 +9,10 @@ import (
 	"fmt"
 	"maps"
 	"os"
-	"regexp"
 	"slices"
 	"strings"
 
+	"github.com/afloat-project/afloat/internal/base/lazy"
 	"github.com/afloat-project/afloat/internal/builder/elfdiff"
 	"github.com/afloat-project/afloat/internal/builder/klpmod"
 	"github.com/afloat-project/afloat/internal/builder/ledger"
@@ -227,13 +227,13 @@ func (b *builder) retpoline() (bool, error) {
 // hashDigits of a module's own hash stand in its name.
 const hashDigits = 10
 
-var notIdent = regexp.MustCompile(`[^A-Za-z0-9_]+`)
+var notIdent = lazy.Regexp(`[^A-Za-z0-9_]+`)
 
 // linkNamed links the module under a name that holds a hash of its own content,
 // so that a host can load a live patch while an earlier one of the same patch
 // set is still there, and the same content always has the same name.
 func (b *builder) linkNamed(spec klpmod.Spec) (string, []byte, klpmod.Stats, error) {
-	stem := fmt.Sprintf("afloat_%.36s_", notIdent.ReplaceAllString(b.Name, "_"))
+	stem := fmt.Sprintf("afloat_%.36s_", notIdent().ReplaceAllString(b.Name, "_"))
 	spec.Name = stem + strings.Repeat("0", hashDigits)
 	draft, _, err := klpmod.Link(spec)
 	if err != nil {

@@ -9,13 +9,15 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+
+	"github.com/afloat-project/afloat/internal/base/lazy"
 )
 
 // uses says that a text has the name anywhere but in definitions of macros.
 func uses(text, name string) bool {
 	word := regexp.MustCompile(`\b` + regexp.QuoteMeta(name) + `\b`)
 	for line := range strings.Lines(text) {
-		if strings.Contains(line, name) && !macroLine.MatchString(line) && word.MatchString(line) {
+		if strings.Contains(line, name) && !macroLine().MatchString(line) && word.MatchString(line) {
 			return true
 		}
 	}
@@ -47,7 +49,7 @@ func renumbered(original, patched string) []macro {
 	var out []macro
 	for _, name := range slices.Sorted(maps.Keys(was)) {
 		now, kept := is[name]
-		if !kept || now == was[name] || counts.MatchString(name) {
+		if !kept || now == was[name] || counts().MatchString(name) {
 			continue
 		}
 		m := macro{name: name}
@@ -71,7 +73,7 @@ func taker(name string, was, is map[string]string) string {
 }
 
 // counts finds names of limits and numbers of things, which grow with a set.
-var counts = regexp.MustCompile(`(^|_)(MAX|MIN|NUM|NR|N|COUNT|CNT|TOTAL|LAST|END|SIZE|LEN|LENGTH|LIMIT|ALL|MASK|BITS)(_|$)`)
+var counts = lazy.Regexp(`(^|_)(MAX|MIN|NUM|NR|N|COUNT|CNT|TOTAL|LAST|END|SIZE|LEN|LENGTH|LIMIT|ALL|MASK|BITS)(_|$)`)
 
 // related says that two names begin with the same words, as those of one set of flags do.
 func related(a, b string) bool {
@@ -82,21 +84,21 @@ func related(a, b string) bool {
 	return strings.LastIndexByte(a[:n], '_') >= 2
 }
 
-var macroLine = regexp.MustCompile(`^\s*#\s*define\s+(\w+)\s+(\S.*?)\s*$`)
+var macroLine = lazy.Regexp(`^\s*#\s*define\s+(\w+)\s+(\S.*?)\s*$`)
 
-var comment = regexp.MustCompile(`/\*.*?(\*/|$)|//.*`)
+var comment = lazy.Regexp(`/\*.*?(\*/|$)|//.*`)
 
 // redefined lists the macros without parameters that a patch gives another text.
 func redefined(original, patched string) []string {
 	was, names := map[string]bool{}, map[string]bool{}
 	for line := range strings.Lines(original) {
-		if m := macroLine.FindStringSubmatch(comment.ReplaceAllString(line, "")); m != nil {
+		if m := macroLine().FindStringSubmatch(comment().ReplaceAllString(line, "")); m != nil {
 			was[m[1]+" "+m[2]], names[m[1]] = true, true
 		}
 	}
 	var out []string
 	for line := range strings.Lines(patched) {
-		if m := macroLine.FindStringSubmatch(comment.ReplaceAllString(line, "")); m != nil && names[m[1]] && !was[m[1]+" "+m[2]] {
+		if m := macroLine().FindStringSubmatch(comment().ReplaceAllString(line, "")); m != nil && names[m[1]] && !was[m[1]+" "+m[2]] {
 			out = append(out, m[1])
 		}
 	}
@@ -107,7 +109,7 @@ func redefined(original, patched string) []string {
 func numbers(text string) map[string]string {
 	bodies := map[string]string{}
 	for line := range strings.Lines(text) {
-		if m := macroLine.FindStringSubmatch(comment.ReplaceAllString(line, "")); m != nil {
+		if m := macroLine().FindStringSubmatch(comment().ReplaceAllString(line, "")); m != nil {
 			bodies[m[1]] = m[2]
 		}
 	}
@@ -121,9 +123,9 @@ func numbers(text string) map[string]string {
 }
 
 // cast is a type in brackets: what is cast keeps its value, also as a pointer.
-var cast = regexp.MustCompile(`\(\s*(?:(?:const|unsigned|signed|void|char|short|int|long|__force|(?:struct|union|enum)\s+\w+|[us](?:8|16|32|64)|__[a-z]+\d+|\w+_t)\b\s*)+\**\s*\)`)
+var cast = lazy.Regexp(`\(\s*(?:(?:const|unsigned|signed|void|char|short|int|long|__force|(?:struct|union|enum)\s+\w+|[us](?:8|16|32|64)|__[a-z]+\d+|\w+_t)\b\s*)+\**\s*\)`)
 
-var suffix = regexp.MustCompile(`\b(0[xX][0-9a-fA-F]+|\d+)[uUlL]+\b`)
+var suffix = lazy.Regexp(`\b(0[xX][0-9a-fA-F]+|\d+)[uUlL]+\b`)
 
 // number evaluates a macro. Go's expressions are enough like those of C for constants.
 func number(bodies map[string]string, name string, depth int) constant.Value {
@@ -132,7 +134,7 @@ func number(bodies map[string]string, name string, depth int) constant.Value {
 	if !ok || depth > deepest || len(body) > 200 {
 		return constant.MakeUnknown()
 	}
-	body = suffix.ReplaceAllString(cast.ReplaceAllString(body, ""), "$1")
+	body = suffix().ReplaceAllString(cast().ReplaceAllString(body, ""), "$1")
 	e, err := parser.ParseExpr(strings.ReplaceAll(body, "~", "^"))
 	if err != nil {
 		return constant.MakeUnknown()

@@ -1,8 +1,9 @@
 package elfdiff
 
 import (
-	"regexp"
 	"strings"
+
+	"github.com/afloat-project/afloat/internal/base/lazy"
 )
 
 // baseName strips the numbers that a compiler appends to tell copies apart:
@@ -28,9 +29,9 @@ func digits(s string) bool {
 	return s != "" && strings.Trim(s, "0123456789") == ""
 }
 
-var initcallName = regexp.MustCompile(`^__initcall__(.*?)__\d+_\d+_(.*)$`)
+var initcallName = lazy.Regexp(`^__initcall__(.*?)__\d+_\d+_(.*)$`)
 
-var btfName = regexp.MustCompile(`^(__BTF_ID__.*__)\d+$`)
+var btfName = lazy.Regexp(`^(__BTF_ID__.*__)\d+$`)
 
 // stripUnique removes the counter of __UNIQUE_ID() names (linux/compiler.h),
 // counter and line of initcall names (linux/init.h) and of the places that the
@@ -40,11 +41,11 @@ func stripUnique(name string) string {
 	case strings.HasPrefix(name, "__UNIQUE_ID_"):
 		return strings.TrimRight(name, "0123456789")
 	case strings.HasPrefix(name, "__BTF_ID__"):
-		if m := btfName.FindStringSubmatch(name); m != nil {
+		if m := btfName().FindStringSubmatch(name); m != nil {
 			return m[1]
 		}
 	case strings.HasPrefix(name, "__initcall__"):
-		if m := initcallName.FindStringSubmatch(name); m != nil {
+		if m := initcallName().FindStringSubmatch(name); m != nil {
 			return "__initcall__" + m[1] + "_" + m[2]
 		}
 	}

@@ -1,6 +1,6 @@
 package elfdiff
 
-import "regexp"
+import "github.com/afloat-project/afloat/internal/base/lazy"
 
 // Rename is a type whose members keep their places and types under new names.
 // Only a person can tell whether they still mean the same.
@@ -11,7 +11,7 @@ type Rename struct {
 }
 
 // spare matches the names of members that hold no value. Existing objects may have anything there.
-var spare = regexp.MustCompile(`(?i)(^|[._])(pad|padding|unused|reserved|rsvd?|resv?|spare|dummy)[0-9]*($|_)`)
+var spare = lazy.Regexp(`(?i)(^|[._])(pad|padding|unused|reserved|rsvd?|resv?|spare|dummy)[0-9]*($|_)`)
 
 // renamedMembers describes the members that have another name in a later version. It returns nil if anything else differs.
 func (s *shape) renamedMembers(o *shape) (renamed []string) {
@@ -25,7 +25,7 @@ func (s *shape) renamedMembers(o *shape) (renamed []string) {
 		}
 		samePlace := p.at == q.at && p.kind == q.kind && p.bytes == q.bytes
 		swapped := o.part(p.name) != nil || s.part(q.name) != nil
-		if !samePlace || swapped || spare.MatchString(p.name) || spare.MatchString(q.name) {
+		if !samePlace || swapped || spare().MatchString(p.name) || spare().MatchString(q.name) {
 			return nil
 		}
 		renamed = append(renamed, p.name+" to "+q.name)

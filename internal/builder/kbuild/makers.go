@@ -6,9 +6,10 @@ import (
 	"os"
 	"path"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
+
+	"github.com/afloat-project/afloat/internal/base/lazy"
 )
 
 // Maker is a file that the kernel's build makes further code of, or with. What changes
@@ -53,9 +54,9 @@ func (x *Index) folders() []string {
 }
 
 var (
-	programs = regexp.MustCompile(`^(?:hostprogs|userprogs)(?:-\S+)?\s*[:+]?=\s*(.*)`)
+	programs = lazy.Regexp(`^(?:hostprogs|userprogs)(?:-\S+)?\s*[:+]?=\s*(.*)`)
 	// A header as a prerequisite or in a variable; behind -include it is for the compiler.
-	textRead = regexp.MustCompile(`(-include\s+)?\$\((src|srctree)\)/([\w./-]+\.h)\b`)
+	textRead = lazy.Regexp(`(-include\s+)?\$\((src|srctree)\)/([\w./-]+\.h)\b`)
 )
 
 // makers are the files that the Makefile of a folder names as such.
@@ -63,7 +64,7 @@ func makers(dir, makefile string) []Maker {
 	var out []Maker
 	for line := range strings.Lines(strings.ReplaceAll(makefile, "\\\n", " ")) {
 		line, _, _ = strings.Cut(line, "#")
-		if m := programs.FindStringSubmatch(strings.TrimSpace(line)); m != nil {
+		if m := programs().FindStringSubmatch(strings.TrimSpace(line)); m != nil {
 			for name := range strings.FieldsSeq(m[1]) {
 				out = append(out, Maker{Path: path.Join(dir, name+".c"), Program: true})
 			}
@@ -74,7 +75,7 @@ func makers(dir, makefile string) []Maker {
 				out = append(out, Maker{Path: path.Clean(from[0])})
 			}
 		}
-		for _, m := range textRead.FindAllStringSubmatch(line, -1) {
+		for _, m := range textRead().FindAllStringSubmatch(line, -1) {
 			switch {
 			case m[1] != "":
 			case m[2] == "src":

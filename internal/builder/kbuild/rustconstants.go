@@ -16,6 +16,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/afloat-project/afloat/internal/base/lazy"
 	"github.com/afloat-project/afloat/internal/builder/kit"
 )
 
@@ -72,10 +73,10 @@ func (b *Builder) RustConstants(ctx context.Context, x *Index, work string, file
 
 var (
 	// A name of C in Rust code; those of some enumerations stand behind the type.
-	rustName = regexp.MustCompile(`\b(?:bindings|uapi)::(\w+)(?:::(\w+))?`)
+	rustName = lazy.Regexp(`\b(?:bindings|uapi)::(\w+)(?:::(\w+))?`)
 	// Where macros of Rust put names together, or all are imported, each word may be one.
-	rustAnyName = regexp.MustCompile(`\b(?:bindings|uapi)::[*${]`)
-	identifier  = regexp.MustCompile(`\b[A-Za-z_]\w*`)
+	rustAnyName = lazy.Regexp(`\b(?:bindings|uapi)::[*${]`)
+	identifier  = lazy.Regexp(`\b[A-Za-z_]\w*`)
 )
 
 // rustNames lists what the kernel's Rust code may have from C, with a file that uses it.
@@ -116,11 +117,11 @@ func (b *Builder) rustNames() (map[string]string, error) {
 
 // namesOfC lists what a source of Rust may have from C.
 func namesOfC(text string) []string {
-	if rustAnyName.MatchString(text) {
-		return identifier.FindAllString(text, -1)
+	if rustAnyName().MatchString(text) {
+		return identifier().FindAllString(text, -1)
 	}
 	var out []string
-	for _, m := range rustName.FindAllStringSubmatch(text, -1) {
+	for _, m := range rustName().FindAllStringSubmatch(text, -1) {
 		out = append(out, m[1])
 		if m[2] != "" {
 			out = append(out, m[2])
@@ -195,7 +196,7 @@ func rustValues(ctx context.Context, u Unit, tree string, names []string) (map[s
 	for line := range strings.SplitSeq(macros, "\n") {
 		name, value, ok := strings.Cut(strings.TrimPrefix(line, mark), " ")
 		if name = strings.Trim(name, `"`); ok {
-			out[name] = identifier.ReplaceAllStringFunc(value, func(w string) string {
+			out[name] = identifier().ReplaceAllStringFunc(value, func(w string) string {
 				if v, ok := enums[w]; ok {
 					return "(" + v + ")"
 				}
@@ -206,17 +207,17 @@ func rustValues(ctx context.Context, u Unit, tree string, names []string) (map[s
 	return out, nil
 }
 
-var enumeration = regexp.MustCompile(`\benum\b(?:\s+__attribute__\s*\(\(.*?\)\))?\s*(\w*)\s*\{([^{}]*)\}`)
+var enumeration = lazy.Regexp(`\benum\b(?:\s+__attribute__\s*\(\(.*?\)\))?\s*(\w*)\s*\{([^{}]*)\}`)
 
 // enumerated lists the constants of all enumerations in a text, as the last value that the
 // source gives and the distance from it. Rust code has those of a named one by both names.
 func enumerated(text string) map[string]string {
 	out := map[string]string{}
-	for _, m := range enumeration.FindAllStringSubmatch(text, -1) {
+	for _, m := range enumeration().FindAllStringSubmatch(text, -1) {
 		base, n := "0", 0
 		for _, entry := range topLevel(m[2]) {
 			name, value, given := strings.Cut(entry, "=")
-			name = identifier.FindString(name)
+			name = identifier().FindString(name)
 			if given {
 				base, n = strings.Join(strings.Fields(value), " "), 0
 			}

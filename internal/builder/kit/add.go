@@ -20,7 +20,7 @@ import (
 // *MismatchError where they do not belong together, a *problem.HintError where a kit
 // of that name is of another kernel.
 func (c *Cache) Add(ctx context.Context, parts Parts, tag string) (*Kit, error) {
-	if tag != "" && !versionPattern.MatchString(tag) {
+	if tag != "" && !versionPattern().MatchString(tag) {
 		return nil, fmt.Errorf("invalid tag %q: expected a digit, followed by alphanumeric characters or ._+~-", tag)
 	}
 	if err := checkTools(ctx); err != nil {

@@ -7,10 +7,11 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/afloat-project/afloat/internal/base/lazy"
 )
 
 // ErrNoArchive says that apt knows no packages at all: its lists were never fetched.
@@ -52,13 +53,13 @@ func Absent(err error) bool {
 }
 
 // silence is how apt says that a server did not answer, in the words of its http method, and dnf.
-var silence = regexp.MustCompile(`Temporary failure resolving|Could not resolve|[Cc]ould not connect|Unable to connect|Cannot initiate the connection|` +
+var silence = lazy.Regexp(`Temporary failure resolving|Could not resolve|[Cc]ould not connect|Unable to connect|Cannot initiate the connection|` +
 	`Connection (failed|timed out|refused)|Network is unreachable|No route to host| 50[0-9] +[A-Z]|` +
 	`All mirrors were tried`) // this of dnf
 
 // fromArchive tells an archive that is out of reach from one that answered.
 func fromArchive(err error) error {
-	if e, ok := errors.AsType[*CommandError](err); ok && silence.MatchString(e.Output) {
+	if e, ok := errors.AsType[*CommandError](err); ok && silence().MatchString(e.Output) {
 		return &UnreachableError{Err: err}
 	}
 	return err

@@ -9,7 +9,6 @@ import (
 	"maps"
 	"os"
 	"path/filepath"
-	"regexp"
 	"runtime"
 	"slices"
 	"strings"
@@ -17,6 +16,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/afloat-project/afloat/internal/base/lazy"
 	"github.com/afloat-project/afloat/internal/model/kernel"
 )
 
@@ -77,7 +77,7 @@ func (c *checked) readImage(path string) error {
 	if c.id, err = kernel.ReadID(bytes.NewReader(c.vmlinux)); err != nil {
 		return bad(err)
 	}
-	if !localPattern.MatchString(c.id.Release) {
+	if !localPattern().MatchString(c.id.Release) {
 		return bad(fmt.Errorf("kernel release %q is not a valid kit name", c.id.Release))
 	}
 	return nil
@@ -92,7 +92,7 @@ var needed = []struct{ option, why string }{
 	{"CONFIG_DEBUG_INFO_BTF", "the kernel has no BTF type information"},
 }
 
-var configHead = regexp.MustCompile(`(?m)^# Linux/x86(?:_64)? (\S+) Kernel Configuration$`)
+var configHead = lazy.Regexp(`(?m)^# Linux/x86(?:_64)? (\S+) Kernel Configuration$`)
 
 func (c *checked) checkConfig(p Parts) (map[string]string, error) {
 	text, err := os.ReadFile(p.Config)
@@ -109,7 +109,7 @@ func (c *checked) checkConfig(p Parts) (map[string]string, error) {
 				Hint: "check that --config is this kernel's configuration; if it is, the kernel can only be updated by a reboot"}
 		}
 	}
-	if m := configHead.FindSubmatch(text); m != nil {
+	if m := configHead().FindSubmatch(text); m != nil {
 		version, err := sourceVersion(p.Source)
 		if err != nil {
 			return nil, err
@@ -123,7 +123,7 @@ func (c *checked) checkConfig(p Parts) (map[string]string, error) {
 	return config, nil
 }
 
-var makeVersion = regexp.MustCompile(`(?m)^(VERSION|PATCHLEVEL|SUBLEVEL|EXTRAVERSION) =[ \t]*(\S*)[ \t]*$`)
+var makeVersion = lazy.Regexp(`(?m)^(VERSION|PATCHLEVEL|SUBLEVEL|EXTRAVERSION) =[ \t]*(\S*)[ \t]*$`)
 
 // sourceVersion reads a tree's version from its Makefile: 6.1.192.
 func sourceVersion(tree string) (string, error) {
@@ -133,7 +133,7 @@ func sourceVersion(tree string) (string, error) {
 		return "", fmt.Errorf("read source: %w", err)
 	}
 	v := map[string]string{}
-	for _, m := range makeVersion.FindAllSubmatch(text, -1) {
+	for _, m := range makeVersion().FindAllSubmatch(text, -1) {
 		if _, again := v[string(m[1])]; !again {
 			v[string(m[1])] = string(m[2])
 		}

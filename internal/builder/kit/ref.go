@@ -11,6 +11,8 @@ import (
 	"fmt"
 	"regexp"
 	"strings"
+
+	"github.com/afloat-project/afloat/internal/base/lazy"
 )
 
 // Ref names a kernel in an archive: debian:6.1.0-55-amd64, or with the package
@@ -40,10 +42,10 @@ var (
 		Debian: {regexp.MustCompile(`^([0-9]+\.[0-9]+)(\.[0-9]+)*([-+.][A-Za-z0-9+.]+)*-amd64$`), "a Debian amd64 release, such as 6.1.0-47-amd64"},
 		Ubuntu: {regexp.MustCompile(`^[0-9]+\.[0-9]+\.[0-9]+-[0-9]+-[a-z][a-z0-9.-]*$`), "an Ubuntu release, such as 5.15.0-91-generic"},
 		RHEL:   {regexp.MustCompile(`^[0-9]+\.[0-9]+\.[0-9]+-[A-Za-z0-9._+~]+\.x86_64$`), "a RHEL x86_64 release, such as 5.14.0-362.8.1.el9_3.x86_64"},
-		Local:  {localPattern, "a release as printed by uname -r"},
+		Local:  {localPattern(), "a release as printed by uname -r"},
 	}
-	localPattern   = regexp.MustCompile(`^([0-9]+\.[0-9]+)([-._+~][A-Za-z0-9._+~-]*)?$`)
-	versionPattern = regexp.MustCompile(`^[0-9][A-Za-z0-9._+~-]*$`)
+	localPattern   = lazy.Regexp(`^([0-9]+\.[0-9]+)([-._+~][A-Za-z0-9._+~-]*)?$`)
+	versionPattern = lazy.Regexp(`^[0-9][A-Za-z0-9._+~-]*$`)
 )
 
 // ParseRef reads a Ref: of a distribution's kernel for x86-64, or of one that was added from folders.
@@ -58,7 +60,7 @@ func ParseRef(s string) (Ref, error) {
 	if !of.pattern.MatchString(release) {
 		return Ref{}, fmt.Errorf("invalid kernel %q: %q is not %s", s, release, of.words)
 	}
-	if pinned && !versionPattern.MatchString(version) {
+	if pinned && !versionPattern().MatchString(version) {
 		return Ref{}, fmt.Errorf("invalid kernel %q: %q is not a package version", s, version)
 	}
 	return Ref{Distro: distro, Release: release, Version: version}, nil
@@ -74,7 +76,7 @@ func (r Ref) String() string {
 
 // Series is the upstream series that the source package is named by: 6.1.
 func (r Ref) Series() string {
-	if m := localPattern.FindStringSubmatch(r.Release); m != nil {
+	if m := localPattern().FindStringSubmatch(r.Release); m != nil {
 		return m[1]
 	}
 	return ""

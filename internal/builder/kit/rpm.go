@@ -7,9 +7,10 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
+
+	"github.com/afloat-project/afloat/internal/base/lazy"
 )
 
 // rpmArch is what RPM calls the only architecture that live patches are built for.
@@ -79,7 +80,7 @@ func dnfDownload(ctx context.Context, dir string, ask []string) error {
 }
 
 // unknownToDNF is how dnf says that its repositories have no such package.
-var unknownToDNF = regexp.MustCompile(`No package \S+ available|No match for argument`)
+var unknownToDNF = lazy.Regexp(`No package \S+ available|No match for argument`)
 
 // downloadSRPM brings the source package of a kernel into dir, or finds it at hand, and returns its path.
 func (c *Cache) downloadSRPM(ctx context.Context, ref Ref, p packages, dir string) (string, error) {
@@ -91,7 +92,7 @@ func (c *Cache) downloadSRPM(ctx context.Context, ref Ref, p packages, dir strin
 		}
 	}
 	err := dnfDownload(ctx, dir, []string{"--source", p.exact(p.image())})
-	if e, ok := errors.AsType[*CommandError](err); ok && unknownToDNF.MatchString(e.Output) {
+	if e, ok := errors.AsType[*CommandError](err); ok && unknownToDNF().MatchString(e.Output) {
 		return "", missing(ctx, ref, file)
 	}
 	return filepath.Join(dir, file), err

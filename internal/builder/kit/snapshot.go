@@ -9,7 +9,6 @@ import (
 	"net/url"
 	"os"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -17,6 +16,7 @@ import (
 	deb "pault.ag/go/debian/version"
 
 	"github.com/afloat-project/afloat/internal/base/input"
+	"github.com/afloat-project/afloat/internal/base/lazy"
 	"github.com/afloat-project/afloat/internal/base/wait"
 )
 
@@ -123,7 +123,7 @@ func (c *Cache) snapshotHolders(ctx context.Context, ref Ref) (p packages, versi
 	for _, p = range eitherOf(ref) {
 		known, err := askSnapshot[answer](ctx, c, "mr/binary/"+p.image()+"/")
 		for _, r := range known.Result {
-			if versionPattern.MatchString(r.Version) {
+			if versionPattern().MatchString(r.Version) {
 				versions = append(versions, r.Version)
 			}
 		}
@@ -181,12 +181,12 @@ func (c *Cache) sightings(ctx context.Context, name, version string) ([]sighting
 var codenames = map[string]string{"11": "bullseye", "5.10": "bullseye", "12": "bookworm", "6.1": "bookworm", "13": "trixie", "6.12": "trixie", "14": "forky"}
 
 // rebuiltFor matches the mark of a version that was rebuilt for a release, as in 6.12.12-1~bpo12+1.
-var rebuiltFor = regexp.MustCompile(`[~+](deb|bpo)([0-9]+)`)
+var rebuiltFor = lazy.Regexp(`[~+](deb|bpo)([0-9]+)`)
 
 // suitesOf returns the suites in which a kernel version may first appear. The API does not tell.
 func suitesOf(archive, version string) []string {
 	kind, release := "", Ref{Release: version}.Series()
-	if m := rebuiltFor.FindStringSubmatch(version); m != nil {
+	if m := rebuiltFor().FindStringSubmatch(version); m != nil {
 		kind, release = m[1], m[2]
 	}
 	codename := cmp.Or(codenames[release], "stable")

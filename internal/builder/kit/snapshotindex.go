@@ -97,7 +97,7 @@ func indexError(err error) error {
 	switch {
 	case !failed:
 		return err
-	case silence.MatchString(e.Output):
+	case silence().MatchString(e.Output):
 		return &UnreachableError{Err: err}
 	case !strings.Contains(e.Output, "does not have a Release file"):
 		for line := range strings.Lines(e.Output) {

@@ -6,10 +6,10 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"regexp"
 	"strconv"
 	"strings"
 
+	"github.com/afloat-project/afloat/internal/base/lazy"
 	"github.com/afloat-project/afloat/internal/model/kernel"
 )
 
@@ -24,7 +24,7 @@ const standIns = "bin"
 const anyLLVM = "990000"
 
 // official finds the package version in the version of a kernel that Debian built.
-var official = regexp.MustCompile(` Debian ([0-9][A-Za-z0-9.+~-]*)( |$)`)
+var official = lazy.Regexp(` Debian ([0-9][A-Za-z0-9.+~-]*)( |$)`)
 
 // MakeArgs are the variables that every make in a kit's tree gets. CONFIG_RUST is
 // unset for make alone: the C code is configured with it where the kernel was,
@@ -34,7 +34,7 @@ var official = regexp.MustCompile(` Debian ([0-9][A-Za-z0-9.+~-]*)( |$)`)
 func MakeArgs(dir, compiler string, id kernel.ID) []string {
 	program := func(name string) string { return filepath.Join(dir, standIns, name) }
 	args := []string{"CC=" + compiler, "PAHOLE=" + program("pahole"), "KERNELRELEASE=" + id.Release}
-	if m := official.FindStringSubmatch(id.Version); m != nil {
+	if m := official().FindStringSubmatch(id.Version); m != nil {
 		args = append(args, "DISTRIBUTION_OFFICIAL_BUILD=1", "DISTRIBUTOR=Debian", "DISTRIBUTION_VERSION="+m[1])
 	}
 	if strings.Contains(id.Version, "-Ubuntu ") {

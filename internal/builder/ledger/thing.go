@@ -5,10 +5,10 @@ import (
 	"cmp"
 	"debug/elf"
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
 
+	"github.com/afloat-project/afloat/internal/base/lazy"
 	"github.com/afloat-project/afloat/internal/builder/elfdiff"
 )
 
@@ -23,17 +23,17 @@ type thing struct {
 }
 
 var (
-	numbers = regexp.MustCompile(`\.\d+`)
-	counted = regexp.MustCompile(`__UNIQUE_ID_|__BTF_ID__|__initcall__`)
-	digits  = regexp.MustCompile(`\d+`)
-	place   = regexp.MustCompile(`(\.[ch]):\d+`) // in messages that give a line of the source
+	numbers = lazy.Regexp(`\.\d+`)
+	counted = lazy.Regexp(`__UNIQUE_ID_|__BTF_ID__|__initcall__`)
+	digits  = lazy.Regexp(`\d+`)
+	place   = lazy.Regexp(`(\.[ch]):\d+`) // in messages that give a line of the source
 )
 
 // plain is a name without the numbers that compiler and preprocessor put into it.
 func plain(name string) string {
-	name = numbers.ReplaceAllString(name, "")
-	if counted.MatchString(name) {
-		name = digits.ReplaceAllString(name, "")
+	name = numbers().ReplaceAllString(name, "")
+	if counted().MatchString(name) {
+		name = digits().ReplaceAllString(name, "")
 	}
 	return name
 }
@@ -144,7 +144,7 @@ func literal(s *elfdiff.Section, at int64) string {
 		return fmt.Sprintf("%x", s.Data[at:min(at+int64(s.EntSize), int64(len(s.Data)))])
 	}
 	text, _, _ := bytes.Cut(s.Data[at:], []byte{0})
-	return fmt.Sprintf("%q", place.ReplaceAll(text, []byte("$1")))
+	return fmt.Sprintf("%q", place().ReplaceAll(text, []byte("$1")))
 }
 
 // cover finds the symbol that a place of a section belongs to.

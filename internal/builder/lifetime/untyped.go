@@ -3,9 +3,10 @@ package lifetime
 import (
 	"fmt"
 	"maps"
-	"regexp"
 	"slices"
 	"strings"
+
+	"github.com/afloat-project/afloat/internal/base/lazy"
 )
 
 // Some places have no type that says what is in them, such as private_data of an open file: one
@@ -28,7 +29,7 @@ func (p *pair) untyped(all []*pair) (sure []Finding, unsure []Doubt) {
 		if renamed(all, d.before, d.now) {
 			return
 		}
-		if why = fmt.Sprintf(why, d.now, d.place, d.before); certain && slot.MatchString(d.place) {
+		if why = fmt.Sprintf(why, d.now, d.place, d.before); certain && slot().MatchString(d.place) {
 			sure = append(sure, Finding{p.path, c.name, why, leaveAlike, false})
 		} else {
 			unsure = append(unsure, Doubt{p.path, c.name, why})
@@ -55,12 +56,12 @@ func renamed(all []*pair, from, to string) bool {
 }
 
 // slot matches the places in which the kernel keeps a value for a driver or file system.
-var slot = regexp.MustCompile(`\b(` + strings.Join(private, "|") + `|args\[\w+\])$|(?i:pde_data|get_drvdata)\(|^argument \d+ of \w*(create|open|irq|data|inode)`)
+var slot = lazy.Regexp(`\b(` + strings.Join(private, "|") + `|args\[\w+\])$|(?i:pde_data|get_drvdata)\(|^argument \d+ of \w*(create|open|irq|data|inode)`)
 
 // slots returns the expressions that a function stores in such places.
 func (f *function) slots() places {
 	out := f.leaves(func(words []string) string { return spelled(words) + f.kindOf(words) })
-	maps.DeleteFunc(out, func(place, _ string) bool { return !slot.MatchString(place) })
+	maps.DeleteFunc(out, func(place, _ string) bool { return !slot().MatchString(place) })
 	return out
 }
 
@@ -159,7 +160,7 @@ func (f *function) takes() places {
 // The compiler checks the result of any other call. A number must come from a member to count.
 func fromOthers(from []string, kind string) bool {
 	return len(from) > 0 && chainEnd(from) == len(from) && from[0] != "NULL" &&
-		(slot.MatchString(spelled(from)) || !slices.Contains(from, "(") && (kind != number || slices.Contains(from, "->")))
+		(slot().MatchString(spelled(from)) || !slices.Contains(from, "(") && (kind != number || slices.Contains(from, "->")))
 }
 
 // chainStart is where an expression like a->b[2].c begins, of which one word is the last.

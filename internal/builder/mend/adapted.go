@@ -4,10 +4,10 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"regexp"
 	"strings"
 
 	"github.com/afloat-project/afloat/internal/base/input"
+	"github.com/afloat-project/afloat/internal/base/lazy"
 	"github.com/afloat-project/afloat/internal/builder/build"
 	"github.com/afloat-project/afloat/internal/builder/patch"
 	"github.com/afloat-project/afloat/internal/model/cve"
@@ -41,7 +41,7 @@ func ReadAdapted(dir string) (map[cve.ID]build.Input, error) {
 	return out, nil
 }
 
-var seriesPattern = regexp.MustCompile(`^\d+\.\d+`)
+var seriesPattern = lazy.Regexp(`^\d+\.\d+`)
 
 // AdaptedFor returns the backports for a kernel: those in dir, overridden by those in the
 // subdirectories for its series and its release. It returns none if dir is "".
@@ -50,7 +50,7 @@ func AdaptedFor(dir, release string, read func(dir string) (map[cve.ID]build.Inp
 	if dir == "" {
 		return all, nil
 	}
-	for _, sub := range []string{"", seriesPattern.FindString(release), release} {
+	for _, sub := range []string{"", seriesPattern().FindString(release), release} {
 		if _, err := os.Stat(filepath.Join(dir, sub)); sub != "" && os.IsNotExist(err) {
 			continue
 		}

@@ -62,7 +62,7 @@ const digits = 12
 func (c *Commit) origin() string {
 	message := c.Message
 	if strings.Contains(message, "evert") {
-		message = revertedOrigin.ReplaceAllString(message, "")
+		message = revertedOrigin().ReplaceAllString(message, "")
 	}
 	if m := upstreamOf().FindStringSubmatch(message); m != nil {
 		return (m[1] + m[2] + m[3])[:digits]

@@ -320,11 +320,11 @@ func (o Options) Outdated(ctx context.Context, w Wanted) (string, error) {
 }
 
 // beginning is that of a commit's diff, behind its message.
-var beginning = regexp.MustCompile(`(?m)^(diff --git |--- a/)`)
+var beginning = lazy.Regexp(`(?m)^(diff --git |--- a/)`)
 
 // diffOf is a commit without its message, which may name any CVE.
 func diffOf(text []byte) []byte {
-	if at := beginning.FindIndex(text); at != nil {
+	if at := beginning().FindIndex(text); at != nil {
 		return text[at[0]:]
 	}
 	return text

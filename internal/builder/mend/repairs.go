@@ -22,9 +22,9 @@ var (
 	// fixesTag also matches prose such as "partially reverts commit", which describes a repair.
 	fixesTag    = lazy.Regexp(`(?mi)(?:^[ \t]*Fixes:?[ \t]*['"<]?(?:commit:? )?|\breverts?\s+(?:of\s+)?commit\s+)` + reference)
 	revertsLine = lazy.Regexp(`(?i)\bThis\s+reverts\s+(?:upstream\s+)?commit\s+` + reference)
-	revertTitle = regexp.MustCompile(`^Revert "(.*)"$`)
+	revertTitle = lazy.Regexp(`^Revert "(.*)"$`)
 	// revertedOrigin is how a stable revert names the upstream hash of the commit that it reverts.
-	revertedOrigin = regexp.MustCompile(`(?i)\bwhich\s+(?:is|was)\s+(?:upstream\s+)?commit\s+[0-9a-f]+`)
+	revertedOrigin = lazy.Regexp(`(?i)\bwhich\s+(?:is|was)\s+(?:upstream\s+)?commit\s+[0-9a-f]+`)
 	cherryPicked   = lazy.Regexp(`(?m)^\(cherry picked from commit ([0-9a-f]{12,40})\)`)
 )
 
@@ -77,7 +77,7 @@ func linkRepairs(commits []*Commit) {
 	for _, c := range commits {
 		tags := linesWith(c.Message, "fixes", "revert", "this\n")
 		reverted := earlier.resolve(revertsLine(), tags)
-		if m := revertTitle.FindStringSubmatch(c.Title); m != nil && len(reverted) == 0 {
+		if m := revertTitle().FindStringSubmatch(c.Title); m != nil && len(reverted) == 0 {
 			reverted = earlier.byTitle[cve.TitleKey(m[1])]
 		}
 		for _, target := range reverted {

@@ -7,11 +7,11 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"regexp"
 	"sync"
 
 	"github.com/afloat-project/afloat/internal/base/durable"
 	"github.com/afloat-project/afloat/internal/base/input"
+	"github.com/afloat-project/afloat/internal/base/lazy"
 	"github.com/afloat-project/afloat/internal/base/reason"
 	"github.com/afloat-project/afloat/internal/base/version"
 	"github.com/afloat-project/afloat/internal/builder/build"
@@ -32,7 +32,7 @@ type trial struct {
 }
 
 // sourceError matches a compiler error that has a position in the source.
-var sourceError = regexp.MustCompile(`:\d+:\d+: error: `)
+var sourceError = lazy.Regexp(`:\d+:\d+: error: `)
 
 // trialOf turns the result of a build into a trial. It returns errors that the diff did not cause.
 func trialOf(draft *build.Draft, err error) (trial, error) {
@@ -42,7 +42,7 @@ func trialOf(draft *build.Draft, err error) (trial, error) {
 	}
 	t := trial{Why: why, Code: RefusalCode(err)}
 	if broken, ok := errors.AsType[*kbuild.CompileError](err); ok {
-		t.transient = !sourceError.MatchString(broken.Output)
+		t.transient = !sourceError().MatchString(broken.Output)
 		if found := undeclared().FindStringSubmatch(broken.Output); found != nil {
 			t.Undeclared = found[1] + found[2]
 		}

@@ -3,7 +3,6 @@ package patch
 import (
 	"errors"
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
 	"unicode"
@@ -15,13 +14,13 @@ const saveAsFile = "save the original diff as a file instead of copying its text
 
 var (
 	// coloredHeader is a file or hunk header as `git diff --color` and colordiff print it.
-	coloredHeader = regexp.MustCompile(`^(\x1b\[[0-9;]*[mK])+(diff |--- |\+\+\+ |@@ -)`)
+	coloredHeader = lazy.Regexp(`^(\x1b\[[0-9;]*[mK])+(diff |--- |\+\+\+ |@@ -)`)
 	// spacedHeader is a file or hunk header in which a space has become a non-breaking space.
 	spacedHeader = lazy.Regexp(`^(---|\+\+\+|@@|diff)[\x{a0}\x{2007}\x{202f}]`)
 	// wordChange marks a change in `git diff --word-diff`, in its plain or porcelain mode.
-	wordChange = regexp.MustCompile(`\[-.+-\]|\{\+.+\+\}|^~\r?\n`)
+	wordChange = lazy.Regexp(`\[-.+-\]|\{\+.+\+\}|^~\r?\n`)
 	// seriesEntry is a line of a quilt series: a file name, then options for patch(1) or a comment.
-	seriesEntry = regexp.MustCompile(`^\S+?(\.patch|\.diff)?(\s+-(p\d+|R))*(\s+#.*)?$`)
+	seriesEntry = lazy.Regexp(`^\S+?(\.patch|\.diff)?(\s+-(p\d+|R))*(\s+#.*)?$`)
 
 	errColored = errors.New("the diff contains terminal color codes; regenerate it with \"git diff --no-color\"")
 )
@@ -29,7 +28,7 @@ var (
 // damagedHeader returns an error for a header that the reader would otherwise skip as commit text.
 func damagedHeader(line string) error {
 	switch {
-	case coloredHeader.MatchString(line):
+	case coloredHeader().MatchString(line):
 		return errColored
 	case spacedHeader().MatchString(line):
 		return errors.New("the diff contains non-breaking spaces; " + saveAsFile)
@@ -40,13 +39,13 @@ func damagedHeader(line string) error {
 // damagedHunk explains why the hunk whose body begins at index start cannot be read past the current line.
 func (r *reader) damagedHunk(start int, problem string) error {
 	end := start
-	for end < len(r.lines) && !strings.HasPrefix(r.lines[end], "@@ -") && !beginning.MatchString(r.lines[end]) {
+	for end < len(r.lines) && !strings.HasPrefix(r.lines[end], "@@ -") && !beginning().MatchString(r.lines[end]) {
 		end++
 	}
 	body, line := r.lines[start:end], r.line()
 	first := []rune(line + "\n")[0]
 	switch {
-	case slices.ContainsFunc(body, wordChange.MatchString):
+	case slices.ContainsFunc(body, wordChange().MatchString):
 		return errors.New("word diffs are not supported; regenerate the diff without --word-diff")
 	case strings.Contains(line, "\x1b["):
 		return fmt.Errorf("line %d: %w", r.at+1, errColored)
@@ -68,7 +67,7 @@ func isSeries(text []byte) bool {
 		if line = strings.TrimSpace(line); line == "" || line[0] == '#' {
 			continue
 		}
-		m := seriesEntry.FindStringSubmatch(line)
+		m := seriesEntry().FindStringSubmatch(line)
 		if m == nil {
 			return false
 		}

@@ -5,15 +5,16 @@ import (
 	"errors"
 	"fmt"
 	"path"
-	"regexp"
 	"strings"
+
+	"github.com/afloat-project/afloat/internal/base/lazy"
 )
 
 // webPage begins one.
-var webPage = regexp.MustCompile(`(?i)^\s*<(!doctype|html|\?xml)`)
+var webPage = lazy.Regexp(`(?i)^\s*<(!doctype|html|\?xml)`)
 
 // quotedDiff is what answers to a mail have of it.
-var quotedDiff = regexp.MustCompile(`(?m)^> ?(diff --git |--- \S|@@ -\d)`)
+var quotedDiff = lazy.Regexp(`(?m)^> ?(diff --git |--- \S|@@ -\d)`)
 
 // foreign refuses files that are no text, or not only the text of a diff.
 func foreign(text []byte) error {
@@ -25,7 +26,7 @@ func foreign(text []byte) error {
 	if bytes.HasPrefix(text, []byte("\xff\xfe")) || bytes.HasPrefix(text, []byte("\xfe\xff")) {
 		return errors.New("the file is encoded in UTF-16; convert it with \"iconv -f UTF-16 -t UTF-8\"")
 	}
-	if webPage.Match(text) {
+	if webPage().Match(text) {
 		return errors.New("the file is a web page; download the raw diff instead")
 	}
 	return nil
@@ -33,7 +34,7 @@ func foreign(text []byte) error {
 
 // noDiff says why there is nothing to apply in a text.
 func noDiff(text []byte) error {
-	if quotedDiff.Match(text) {
+	if quotedDiff().Match(text) {
 		return errors.New(`the diff is quoted with ">" in a reply; save the original mail instead`)
 	}
 	if isSeries(text) {

@@ -7,8 +7,9 @@ import (
 	"fmt"
 	"io"
 	"mime/quotedprintable"
-	"regexp"
 	"strings"
+
+	"github.com/afloat-project/afloat/internal/base/lazy"
 )
 
 // plainText undoes what mail servers and editors do to a diff: encodings in which "=" is
@@ -34,12 +35,12 @@ func plainText(text []byte) ([]byte, error) {
 }
 
 // mailStart begins each mail of a mailbox; its header follows.
-var mailStart = regexp.MustCompile(`(?m)^From \S.*\r?\n[A-Za-z-]+: `)
+var mailStart = lazy.Regexp(`(?m)^From \S.*\r?\n[A-Za-z-]+: `)
 
 func messages(text []byte) [][]byte {
 	var out [][]byte
 	from := 0
-	for _, at := range mailStart.FindAllIndex(text, -1) {
+	for _, at := range mailStart().FindAllIndex(text, -1) {
 		out, from = append(out, text[from:at[0]]), at[0]
 	}
 	return append(out, text[from:])
@@ -52,15 +53,15 @@ type Mail struct {
 }
 
 var (
-	subject   = regexp.MustCompile(`(?mi)^Subject:[ \t]*(?:\[[^\]\n]*\][ \t]*)?(.*(?:\n[ \t]+\S.*)*)`)
-	beginning = regexp.MustCompile(`(?m)^(diff |--- \S|Index: )`) // of a diff
+	subject   = lazy.Regexp(`(?mi)^Subject:[ \t]*(?:\[[^\]\n]*\][ \t]*)?(.*(?:\n[ \t]+\S.*)*)`)
+	beginning = lazy.Regexp(`(?m)^(diff |--- \S|Index: )`) // of a diff
 )
 
 // coverLetter is the subject of the mail that introduces a series: "[PATCH v2 0/6] ...".
-var coverLetter = regexp.MustCompile(`(?mi)^Subject:[ \t]*\[[^\]\n]*\b0+/[0-9]+\]`)
+var coverLetter = lazy.Regexp(`(?mi)^Subject:[ \t]*\[[^\]\n]*\b0+/[0-9]+\]`)
 
 // IsCoverLetter says that a text introduces a series and holds no diff itself.
-func IsCoverLetter(text []byte) bool { return coverLetter.Match(text) && !beginning.Match(text) }
+func IsCoverLetter(text []byte) bool { return coverLetter().Match(text) && !beginning().Match(text) }
 
 // Mails takes a mailbox apart, as git format-patch --stdout writes one, so that each of its
 // diffs can be told from the others. What is no mailbox comes back whole. A mail without a
@@ -70,10 +71,10 @@ func Mails(text []byte) []Mail {
 	var before []byte
 	for _, m := range messages(text) {
 		m = append(before, m...)
-		if before = m; !beginning.Match(m) {
+		if before = m; !beginning().Match(m) {
 			continue
 		}
-		of := subject.FindAllSubmatch(m[:beginning.FindIndex(m)[0]], -1)
+		of := subject().FindAllSubmatch(m[:beginning().FindIndex(m)[0]], -1)
 		mail := Mail{Text: m}
 		if len(of) > 0 {
 			mail.Subject = strings.Join(strings.Fields(string(of[len(of)-1][1])), " ") // a long one is folded
@@ -87,18 +88,18 @@ func Mails(text []byte) []Mail {
 	return out
 }
 
-var headerEnd = regexp.MustCompile(`\r?\n\r?\n`)
+var headerEnd = lazy.Regexp(`\r?\n\r?\n`)
 
-var encoding = regexp.MustCompile(`(?mi)^Content-Transfer-Encoding:\s*(\S+)`)
+var encoding = lazy.Regexp(`(?mi)^Content-Transfer-Encoding:\s*(\S+)`)
 
 // decodeMail returns a mail with its body as the author wrote it.
 func decodeMail(mail []byte) ([]byte, error) {
-	end := headerEnd.FindIndex(mail)
+	end := headerEnd().FindIndex(mail)
 	if end == nil {
 		return mail, nil
 	}
 	header, body := mail[:end[1]], mail[end[1]:]
-	how := encoding.FindSubmatch(header)
+	how := encoding().FindSubmatch(header)
 	if how == nil {
 		return mail, partsEncoded(body)
 	}
@@ -120,7 +121,7 @@ func decodeMail(mail []byte) ([]byte, error) {
 
 // partsEncoded refuses a mail of several parts that are encoded one by one.
 func partsEncoded(body []byte) error {
-	for _, how := range encoding.FindAllSubmatch(body, -1) {
+	for _, how := range encoding().FindAllSubmatch(body, -1) {
 		switch strings.ToLower(string(how[1])) {
 		case "quoted-printable", "base64":
 			return errors.New("encoded multipart mail is not supported; save the diff as a separate file")

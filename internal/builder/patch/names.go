@@ -3,10 +3,11 @@ package patch
 import (
 	"fmt"
 	"path"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/afloat-project/afloat/internal/base/lazy"
 )
 
 // nowhere is the name of a file that only the other version has.
@@ -92,13 +93,13 @@ func tail(a, b string) string {
 }
 
 // absoluteTree is a folder of kernel source on somebody's machine, such as /usr/src/linux/.
-var absoluteTree = regexp.MustCompile(`^/(?:.*?/)?linux[^/]*/`)
+var absoluteTree = lazy.Regexp(`^/(?:.*?/)?linux[^/]*/`)
 
 // inTree leaves out up to two folders before a path of the kernel's tree. One of the
 // tree's own folders is never left out: tools/ has copies of many headers.
 func inTree(name string) string {
 	rest := name
-	if at := absoluteTree.FindString(name); at != "" {
+	if at := absoluteTree().FindString(name); at != "" {
 		rest = name[len(at):]
 	}
 	for range 3 {

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -45,18 +44,18 @@ func (r *reader) after(word string) (rest string, ok bool) {
 var messageStart = lazy.Regexp(`^(From|commit) [0-9a-f]{40}\b`)
 
 // Lines of a mail's header.
-var mailHeader = regexp.MustCompile(`^(From|Subject|Date|Message-I[dD]): `)
+var mailHeader = lazy.Regexp(`^(From|Subject|Date|Message-I[dD]): `)
 
 // What patch(1) applies although it is indented: the names of a file before its hunks.
-var indentedFile = regexp.MustCompile(`^[ \t]+(--- |\+\+\+ |Index: |diff --git )`)
+var indentedFile = lazy.Regexp(`^[ \t]+(--- |\+\+\+ |Index: |diff --git )`)
 
 // The first line of what `diff -e` writes.
-var editorScript = regexp.MustCompile(`^\d+(,\d+)?[acd]\s*$`)
+var editorScript = lazy.Regexp(`^\d+(,\d+)?[acd]\s*$`)
 
 // What `diff` writes without -u: "12,14c12" and the lines.
-var normalHunk = regexp.MustCompile(`^\d+(,\d+)?[acd]\d+(,\d+)?\s*$`)
+var normalHunk = lazy.Regexp(`^\d+(,\d+)?[acd]\d+(,\d+)?\s*$`)
 
-var manySlashes = regexp.MustCompile(`//+`)
+var manySlashes = lazy.Regexp(`//+`)
 
 func (r *reader) changes() ([]change, error) {
 	var out []change
@@ -67,7 +66,7 @@ func (r *reader) changes() ([]change, error) {
 		}
 		if found {
 			r.diff, r.mail = true, false
-			c.path, c.from = manySlashes.ReplaceAllString(c.path, "/"), manySlashes.ReplaceAllString(c.from, "/")
+			c.path, c.from = manySlashes().ReplaceAllString(c.path, "/"), manySlashes().ReplaceAllString(c.from, "/")
 			out = append(out, c)
 		}
 	}
@@ -104,13 +103,13 @@ func (r *reader) next() (c change, found bool, err error) {
 	case strings.HasPrefix(line, "*** ") && strings.HasPrefix(r.peek(1), "--- ") && strings.HasPrefix(r.peek(2), "*****"):
 		name, _ := splitName(line[4:])
 		return c, false, fmt.Errorf("%s: context diffs are not supported; regenerate the diff with \"diff -u\"", name)
-	case normalHunk.MatchString(line) && (strings.HasPrefix(r.peek(1), "< ") || strings.HasPrefix(r.peek(1), "> ")):
+	case normalHunk().MatchString(line) && (strings.HasPrefix(r.peek(1), "< ") || strings.HasPrefix(r.peek(1), "> ")):
 		return c, false, errors.New("the diff has no context lines; regenerate it with \"diff -u\"")
 	case strings.HasPrefix(line, "Only in ") && strings.Contains(line, ": ") && isSource(strings.TrimSpace(line)):
 		return c, false, fmt.Errorf("%q: the file's content is missing; regenerate the diff with \"diff -N\"", strings.TrimSpace(line))
-	case indentedFile.MatchString(line) && !r.mail && r.indentedHunk():
+	case indentedFile().MatchString(line) && !r.mail && r.indentedHunk():
 		return c, false, fmt.Errorf("line %d: the diff is indented; remove the indentation", r.at+1)
-	case editorScript.MatchString(line) && r.at > 0 && strings.HasPrefix(r.lines[r.at-1], "diff "):
+	case editorScript().MatchString(line) && r.at > 0 && strings.HasPrefix(r.lines[r.at-1], "diff "):
 		return c, false, errors.New("the diff is an ed script; regenerate it with \"diff -u\"")
 	case strings.HasPrefix(line, "@@@ -"):
 		return c, false, fmt.Errorf("line %d: %s", r.at+1, merge)
@@ -124,7 +123,7 @@ func (r *reader) next() (c change, found bool, err error) {
 		r.diff, r.mail = true, false
 	case messageStart().MatchString(line):
 		r.diff, r.mail = false, true
-	case mailHeader.MatchString(line) && !r.diff:
+	case mailHeader().MatchString(line) && !r.diff:
 		r.mail = true
 	}
 	r.at++
@@ -264,14 +263,14 @@ func (r *reader) plainFile() (c change, err error) {
 	switch {
 	case old == nowhere || len(c.hunks) == 1 && first.at == 0 && len(first.before) == 0:
 		c.kind = create
-	case fresh == nowhere || len(c.hunks) == 1 && len(first.after) == 0 && never.MatchString(time):
+	case fresh == nowhere || len(c.hunks) == 1 && len(first.after) == 0 && never().MatchString(time):
 		c.kind = remove
 	}
 	return c, nil
 }
 
 // never is the time that `diff -N` gives to files that are not there.
-var never = regexp.MustCompile(`^(1970-01-01|1969-12-31) `)
+var never = lazy.Regexp(`^(1970-01-01|1969-12-31) `)
 
 // maxFilled is how many empty lines may be missing at a diff's end, as for patch(1).
 const maxFilled = 2
@@ -290,12 +289,12 @@ func (r *reader) hunks(c *change) error {
 	return nil
 }
 
-var hunkHeader = regexp.MustCompile(`^@@ -(\d+)(?:,(\d+))? \+\d+(?:,(\d+))? @@`)
+var hunkHeader = lazy.Regexp(`^@@ -(\d+)(?:,(\d+))? \+\d+(?:,(\d+))? @@`)
 
 // hunk reads one with exactly as many lines as it says.
 func (r *reader) hunk() (hunk, error) {
 	h := hunk{header: strings.TrimSpace(r.line())}
-	m := hunkHeader.FindStringSubmatch(r.line())
+	m := hunkHeader().FindStringSubmatch(r.line())
 	if m == nil {
 		return h, errors.New("malformed hunk header")
 	}

@@ -3,8 +3,9 @@ package patch
 import (
 	"bytes"
 	"path"
-	"regexp"
 	"strings"
+
+	"github.com/afloat-project/afloat/internal/base/lazy"
 )
 
 // findProse finds the files that no live patch can replace of which only comments change,
@@ -55,11 +56,11 @@ func withoutProse(file string, text []byte) []byte {
 }
 
 // literal finds what may hold the marks of a comment, and comments.
-var literal = regexp.MustCompile(`(?s)"(?:\\.|[^"\\])*"|'(?:\\.|[^'\\\n])*'|/\*.*?\*/|//[^\n]*`)
+var literal = lazy.Regexp(`(?s)"(?:\\.|[^"\\])*"|'(?:\\.|[^'\\\n])*'|/\*.*?\*/|//[^\n]*`)
 
 // withoutComments leaves out the comments of C or assembly, and empty lines.
 func withoutComments(text []byte) []byte {
-	plain := literal.ReplaceAllFunc(text, func(found []byte) []byte {
+	plain := literal().ReplaceAllFunc(text, func(found []byte) []byte {
 		if found[0] == '/' {
 			return []byte(" ")
 		}

@@ -6,11 +6,11 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 
+	"github.com/afloat-project/afloat/internal/base/lazy"
 	"github.com/afloat-project/afloat/internal/model/bundle"
 )
 
@@ -87,9 +87,9 @@ type profileReader interface {
 // readerFor tells the form by the first line that is not blank.
 func readerFor(line string) profileReader {
 	switch {
-	case strings.HasPrefix(line, "#"), percent.MatchString(line):
+	case strings.HasPrefix(line, "#"), percent().MatchString(line):
 		return &reportReader{}
-	case sampleHead.MatchString(line):
+	case sampleHead().MatchString(line):
 		return &scriptReader{}
 	}
 	return &foldedReader{}
@@ -106,10 +106,10 @@ func stem(name string) string {
 }
 
 var (
-	percent = regexp.MustCompile(`^\s*[0-9]+(\.[0-9]+)?%\s`)
+	percent = lazy.Regexp(`^\s*[0-9]+(\.[0-9]+)?%\s`)
 	// sample is a line of the report's table: one or two shares, and the symbol
 	// behind where it belongs to: [k] the kernel, [.] a program.
-	sample = regexp.MustCompile(`^\s*([0-9]+(?:\.[0-9]+)?)%(?:\s+([0-9]+(?:\.[0-9]+)?)%)?\s+(?:.*\s)?\[([kguH.])\]\s+(\S+)`)
+	sample = lazy.Regexp(`^\s*([0-9]+(?:\.[0-9]+)?)%(?:\s+([0-9]+(?:\.[0-9]+)?)%)?\s+(?:.*\s)?\[([kguH.])\]\s+(\S+)`)
 )
 
 // reportReader reads `perf report --stdio`.
@@ -128,9 +128,9 @@ func (r *reportReader) line(line string) error {
 		}
 		return nil
 	}
-	m := sample.FindStringSubmatch(line)
+	m := sample().FindStringSubmatch(line)
 	if m == nil {
-		if percent.MatchString(line) {
+		if percent().MatchString(line) {
 			return errors.New("no symbol after the percentage; run \"perf report --stdio --sort symbol\"")
 		}
 		return nil // part of a call chain

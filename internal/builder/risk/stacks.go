@@ -3,10 +3,11 @@ package risk
 import (
 	"errors"
 	"fmt"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/afloat-project/afloat/internal/base/lazy"
 )
 
 // stackCounts counts how often each function is in a sampled stack, and at its end.
@@ -92,9 +93,9 @@ func (r *foldedReader) line(line string) error {
 
 var (
 	// sampleHead begins a sample of perf script: command, thread, CPU, time, event.
-	sampleHead = regexp.MustCompile(`^\S.*\s-?[0-9]+(?:/-?[0-9]+)?\s(?:.*\s)?[0-9]+\.[0-9]+:(?:\s|$)`)
+	sampleHead = lazy.Regexp(`^\S.*\s-?[0-9]+(?:/-?[0-9]+)?\s(?:.*\s)?[0-9]+\.[0-9]+:(?:\s|$)`)
 	// sampleFrame is one frame: address, symbol with its offset, and what it belongs to.
-	sampleFrame = regexp.MustCompile(`^\s*[0-9a-f]+\s+(\S.*?)(?:\+0x[0-9a-f]+)?\s+\((.*)\)$`)
+	sampleFrame = lazy.Regexp(`^\s*[0-9a-f]+\s+(\S.*?)(?:\+0x[0-9a-f]+)?\s+\((.*)\)$`)
 )
 
 // scriptReader reads what `perf script` prints: for each sample a line that
@@ -110,14 +111,14 @@ func (r *scriptReader) line(line string) error {
 		r.end()
 		return nil
 	}
-	head := sampleHead.MatchString(line)
+	head := sampleHead().MatchString(line)
 	if head {
 		r.end()
 		r.open = true
 		// Without call chains, the one frame is behind the event.
 		line = line[strings.LastIndex(line, ": ")+1:]
 	}
-	m := sampleFrame.FindStringSubmatch(line)
+	m := sampleFrame().FindStringSubmatch(line)
 	if !head && (!r.open || m == nil) {
 		return errors.New("expected a perf script sample or stack frame")
 	}

@@ -6,10 +6,10 @@ import (
 	"os"
 	"path"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 
+	"github.com/afloat-project/afloat/internal/base/lazy"
 	"github.com/afloat-project/afloat/internal/model/packages"
 )
 
@@ -17,7 +17,7 @@ import (
 // reads them, and so does the GRUB of Fedora, RHEL and their like.
 
 // tries is in the names of entries whose boots are counted: how many are left, and how many there were.
-var tries = regexp.MustCompile(`\+([0-9]+)(-[0-9]+)?$`)
+var tries = lazy.Regexp(`\+([0-9]+)(-[0-9]+)?$`)
 
 // readEntries reads the entries on a partition, unsorted. Those that boot no known kernel are
 // included, because one of them may be the default.
@@ -88,8 +88,8 @@ func ownFirst(root string, all []entry) []entry {
 
 // readEntry reads one entry. A word of its options that begins with $ is a variable of GRUB's.
 func readEntry(name, text string, vars map[string]string) entry {
-	e := entry{path: tries.ReplaceAllString(name, "")}
-	if left := tries.FindStringSubmatch(name); left != nil && strings.Trim(left[1], "0") == "" {
+	e := entry{path: tries().ReplaceAllString(name, "")}
+	if left := tries().FindStringSubmatch(name); left != nil && strings.Trim(left[1], "0") == "" {
 		e.spent = true
 	}
 	free := false

@@ -6,18 +6,18 @@ import (
 	"errors"
 	"fmt"
 	"path/filepath"
-	"regexp"
 	"strings"
 	"sync/atomic"
 	"time"
 
 	"golang.org/x/sys/unix"
 
+	"github.com/afloat-project/afloat/internal/base/lazy"
 	"github.com/afloat-project/afloat/internal/base/safefile"
 	"github.com/afloat-project/afloat/internal/model/kernel"
 )
 
-var idPattern = regexp.MustCompile(`^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$`)
+var idPattern = lazy.Regexp(`^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$`)
 
 // knownID caches ID, because no process outlives its boot.
 var knownID atomic.Pointer[string]
@@ -32,7 +32,7 @@ func ID() (string, error) {
 		return "", fmt.Errorf("read boot ID: %w", err)
 	}
 	id := strings.TrimSpace(string(data))
-	if !idPattern.MatchString(id) {
+	if !idPattern().MatchString(id) {
 		return "", fmt.Errorf("read boot ID: invalid value %.50q", id)
 	}
 	knownID.Store(&id)

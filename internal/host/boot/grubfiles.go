@@ -7,10 +7,10 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 
+	"github.com/afloat-project/afloat/internal/base/lazy"
 	"github.com/afloat-project/afloat/internal/base/safefile"
 )
 
@@ -94,8 +94,8 @@ func (g GRUB) dir() (string, error) {
 }
 
 var (
-	handsOver = regexp.MustCompile(`(?m)^\s*(configfile|source|normal)\b`)
-	hasMenu   = regexp.MustCompile(`(?m)^\s*(menuentry|submenu|blscfg|### BEGIN)\b`)
+	handsOver = lazy.Regexp(`(?m)^\s*(configfile|source|normal)\b`)
+	hasMenu   = lazy.Regexp(`(?m)^\s*(menuentry|submenu|blscfg|### BEGIN)\b`)
 )
 
 // withMenu returns the directories whose grub.cfg is a menu, and not a stub that loads another file.
@@ -106,7 +106,7 @@ func withMenu(dirs []string) (found []string, err error) {
 		case errors.Is(err, fs.ErrNotExist):
 		case err != nil:
 			return nil, fmt.Errorf("read boot loader: %w", err)
-		case hasMenu.MatchString(text) || !handsOver.MatchString(text):
+		case hasMenu().MatchString(text) || !handsOver().MatchString(text):
 			found = append(found, dir)
 		}
 	}

@@ -3,9 +3,10 @@ package boot
 import (
 	"cmp"
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
+
+	"github.com/afloat-project/afloat/internal/base/lazy"
 )
 
 // A word of GRUB's script language is a sequence of literal text and variable references.
@@ -143,7 +144,7 @@ func (p *parser) skip(blank string) {
 	}
 }
 
-var variableReference = regexp.MustCompile(`^\$(?:\{(\w+|[?#@*])\}|(\w+|[?#@*]))`)
+var variableReference = lazy.Regexp(`^\$(?:\{(\w+|[?#@*])\}|(\w+|[?#@*]))`)
 
 // word reads one word. A brace outside quotes is a word of its own.
 func (p *parser) word() (w word) {
@@ -183,7 +184,7 @@ func (p *parser) fragment(rest string, quoted bool) fragment {
 		p.pos += 2
 		return fragment{text: strings.Trim(rest[1:2], "\n"), quoted: true}
 	case rest[0] == '$':
-		if m := variableReference.FindStringSubmatch(rest); m != nil {
+		if m := variableReference().FindStringSubmatch(rest); m != nil {
 			p.pos += len(m[0])
 			return fragment{text: m[1] + m[2], variable: true, quoted: quoted}
 		}

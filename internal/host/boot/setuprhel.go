@@ -6,9 +6,10 @@ import (
 	"fmt"
 	"io/fs"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
+
+	"github.com/afloat-project/afloat/internal/base/lazy"
 )
 
 // setUpRHEL sets up the GRUB of RHEL, Fedora and their relatives, whose menu is in dir. Their
@@ -41,8 +42,8 @@ func (g GRUB) setUpRHEL(ctx context.Context, dir string) error {
 }
 
 var (
-	panicParameter = regexp.MustCompile(`(?:^|[\s"'=])panic=([^\s"']+)`)
-	shellComment   = regexp.MustCompile(`(?m)(^|\s)#.*`)
+	panicParameter = lazy.Regexp(`(?:^|[\s"'=])panic=([^\s"']+)`)
+	shellComment   = lazy.Regexp(`(?m)(^|\s)#.*`)
 )
 
 // panicTimeouts returns the value of panic= in each place that grubby writes to, or "" where there is none.
@@ -60,7 +61,7 @@ func (g GRUB) panicTimeouts(m menu) (timeouts []string, err error) {
 			return nil, err
 		}
 		timeout := ""
-		for _, found := range panicParameter.FindAllStringSubmatch(shellComment.ReplaceAllString(text, ""), -1) {
+		for _, found := range panicParameter().FindAllStringSubmatch(shellComment().ReplaceAllString(text, ""), -1) {
 			timeout = found[1] // the kernel takes the last one
 		}
 		timeouts = append(timeouts, timeout)

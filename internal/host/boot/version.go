@@ -2,10 +2,10 @@ package boot
 
 import (
 	"cmp"
-	"regexp"
 	"slices"
 	"strings"
 
+	"github.com/afloat-project/afloat/internal/base/lazy"
 	"github.com/afloat-project/afloat/internal/model/kernel"
 )
 
@@ -14,12 +14,12 @@ func flavour(release string) string { return kernel.Flavour(release) }
 func later(a, b string) bool { return kernel.Later(a, b) }
 
 // uapiToken is one unit of a version in the UAPI Version Format Specification. Other characters only separate.
-var uapiToken = regexp.MustCompile(`[0-9]+|[A-Za-z]+|[~^.-]`)
+var uapiToken = lazy.Regexp(`[0-9]+|[A-Za-z]+|[~^.-]`)
 
 // compareUAPI orders two versions as systemd-boot does. No Go library implements this order;
 // a test compares it with systemd's own.
 func compareUAPI(a, b string) int {
-	x, y := append(uapiToken.FindAllString(a, -1), ""), append(uapiToken.FindAllString(b, -1), "")
+	x, y := append(uapiToken().FindAllString(a, -1), ""), append(uapiToken().FindAllString(b, -1), "")
 	for i := range min(len(x), len(y)) {
 		if c := cmp.Compare(uapiRank(x[i]), uapiRank(y[i])); c != 0 {
 			return c

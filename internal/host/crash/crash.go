@@ -13,7 +13,6 @@ import (
 	"cmp"
 	"crypto/sha256"
 	"encoding/hex"
-	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -109,7 +108,7 @@ func (p *Parser) Add(l Line) *Fault {
 	case !p.open():
 		return done
 	}
-	if p.take(l); h != nil || reportPattern.MatchString(l.Text) {
+	if p.take(l); h != nil || reportPattern().MatchString(l.Text) {
 		p.last = l.Since
 	}
 	if p.ends(l.Text) || len(p.lines) >= maxLines {
@@ -125,7 +124,7 @@ func (p *Parser) Flush() *Fault {
 	}
 	f := &Fault{Kind: p.kind, Since: p.lines[0].Since, Signature: p.signature(), Text: p.text(), taint: p.taint,
 		ended: p.last, panics: strings.HasPrefix(p.lines[0].Text, panicked),
-		follows: followsPattern.MatchString(p.lines[0].Text), traced: len(p.frames) > 0}
+		follows: followsPattern().MatchString(p.lines[0].Text), traced: len(p.frames) > 0}
 	if !p.kernel {
 		f = nil
 	}
@@ -151,7 +150,7 @@ func (p *Parser) take(l Line) {
 		p.inTrace = true
 	}
 	p.kernel = p.kernel || strings.HasPrefix(l.Text, kernelRIP) || p.dumped && strings.HasPrefix(l.Text, panicked) ||
-		p.died || stuckPattern.MatchString(l.Text) || hardLockupPattern().MatchString(l.Text)
+		p.died || stuckPattern().MatchString(l.Text) || hardLockupPattern().MatchString(l.Text)
 	frame, ok := frameOf(l.Text)
 	// On arm64 a trace begins with the functions that print it, which would fill the signature.
 	p.printing = len(p.frames) == 0 && (frame == "dump_backtrace" || frame == "show_stack" || p.printing && strings.HasPrefix(frame, "dump_stack"))
@@ -167,7 +166,7 @@ func (p *Parser) take(l Line) {
 }
 
 func (p *Parser) ends(text string) bool {
-	return strings.HasPrefix(text, "---[ end ") || stuckPattern.MatchString(text)
+	return strings.HasPrefix(text, "---[ end ") || stuckPattern().MatchString(text)
 }
 
 func (p *Parser) signature() string {
@@ -230,11 +229,11 @@ var diePattern = lazy.Regexp(`^(?:Oops|[a-z][a-z ]* (?:fault|error|opcode|segmen
 var warned = headline{"", wire.CrashWarning, levelWarning, taintWarn}
 
 // warnPattern is that line as far as the kernel writes it itself: no program's name reaches to the processor.
-var warnPattern = regexp.MustCompile(`^WARNING: (?:\S+:\d+ )?at \S+(?: \[[^\]]+\])?, CPU#\d+: `)
+var warnPattern = lazy.Regexp(`^WARNING: (?:\S+:\d+ )?at \S+(?: \[[^\]]+\])?, CPU#\d+: `)
 
 // stuckPattern is the one line that the kernel prints, before traces of a lower level, when a task or a
 // processor does not go on. Programs that wait for a dead disk or file server do that too.
-var stuckPattern = regexp.MustCompile(`^(?:INFO: task .{1,15}:\d+ blocked(?: in I/O wait)? for more than \d+ seconds\.|` +
+var stuckPattern = lazy.Regexp(`^(?:INFO: task .{1,15}:\d+ blocked(?: in I/O wait)? for more than \d+ seconds\.|` +
 	`(?:rcu: )?INFO: rcu_\w+ (?:self-detected stall on CPU|detected (?:expedited )?stalls?(?: on (?:CPUs/)?tasks:|, but suppressed full report).*))$`)
 
 var stuck = headline{"", wire.CrashWarning, levelError, 0}
@@ -245,7 +244,7 @@ const kernelRIP = "RIP: 0010:"
 // headlineOf says whether a fault begins here, nil for no.
 func headlineOf(l Line) *headline {
 	text := strings.TrimPrefix(l.Text, "------------[ cut here ]------------")
-	if hardwarePattern.MatchString(text) && l.Level <= hardware.level {
+	if hardwarePattern().MatchString(text) && l.Level <= hardware.level {
 		return &hardware
 	}
 	if hardLockupPattern().MatchString(text) && l.Level <= hardLockup.level {
@@ -259,10 +258,10 @@ func headlineOf(l Line) *headline {
 	if diePattern().MatchString(text) {
 		return &died
 	}
-	if stuckPattern.MatchString(text) && l.Level <= stuck.level {
+	if stuckPattern().MatchString(text) && l.Level <= stuck.level {
 		return &stuck
 	}
-	if warnPattern.MatchString(text) && l.Level <= warned.level {
+	if warnPattern().MatchString(text) && l.Level <= warned.level {
 		return &warned
 	}
 	return nil
@@ -270,24 +269,24 @@ func headlineOf(l Line) *headline {
 
 var (
 	// With CONFIG_PRINTK_CALLER each line begins with the caller: [    T123] or [    C0].
-	callerPattern = regexp.MustCompile(`^\[ *[TC]\d+\] ?`)
-	stampPattern  = regexp.MustCompile(`^\[ *\d+\.\d+\] ?`)
+	callerPattern = lazy.Regexp(`^\[ *[TC]\d+\] ?`)
+	stampPattern  = lazy.Regexp(`^\[ *\d+\.\d+\] ?`)
 	// frame: " ? name.isra.0+0x1a/0x40 [module]"; RIP: "RIP: 0010:name+0x1a/0x40 [module]".
-	framePattern = regexp.MustCompile(`^(?:RIP: [0-9a-f]{4}:| ?)([A-Za-z_][A-Za-z0-9_.]*)\+0x[0-9a-f]+/0x[0-9a-f]+`)
-	compilerTail = regexp.MustCompile(`\.(?:isra|constprop|part|cold|llvm)(?:\.\d+)*`)
+	framePattern = lazy.Regexp(`^(?:RIP: [0-9a-f]{4}:| ?)([A-Za-z_][A-Za-z0-9_.]*)\+0x[0-9a-f]+/0x[0-9a-f]+`)
+	compilerTail = lazy.Regexp(`\.(?:isra|constprop|part|cold|llvm)(?:\.\d+)*`)
 )
 
 func stripContext(text string) string {
-	text = stampPattern.ReplaceAllString(text, "")
-	return callerPattern.ReplaceAllString(text, "")
+	text = stampPattern().ReplaceAllString(text, "")
+	return callerPattern().ReplaceAllString(text, "")
 }
 
 // frameOf reads the function of a stack frame the unwinder is sure of; those
 // with a question mark are left out.
 func frameOf(text string) (string, bool) {
-	m := framePattern.FindStringSubmatch(text)
+	m := framePattern().FindStringSubmatch(text)
 	if m == nil {
 		return "", false
 	}
-	return compilerTail.ReplaceAllString(m[1], ""), true
+	return compilerTail().ReplaceAllString(m[1], ""), true
 }

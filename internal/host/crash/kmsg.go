@@ -93,7 +93,7 @@ func Dumped(line string) Line {
 
 // stamped is the time in "[   12.345678] text", 0 if there is none.
 func stamped(text string) time.Duration {
-	stamp := strings.Trim(stampPattern.FindString(text), "[] ")
+	stamp := strings.Trim(stampPattern().FindString(text), "[] ")
 	seconds, err := strconv.ParseFloat(stamp, 64)
 	if err != nil {
 		return 0

@@ -20,7 +20,7 @@ var hardware = headline{"", wire.CrashWarning, levelError, 0}
 
 // hardwarePattern matches those panics. "NMI: Not continuing" is not among them: administrators
 // send an NMI to get a dump of a kernel that hangs.
-var hardwarePattern = regexp.MustCompile(`^` + panicked + `: (?:` + strings.Join([]string{
+var hardwarePattern = lazy.Regexp(`^` + panicked + `: (?:` + strings.Join([]string{
 	// arch/x86/kernel/cpu/mce
 	`(?:Fatal |Fatal local |Local fatal |Panicing |Too many consecutive |Consecutive )?[Mm]achine check`,
 	`Timeout: (?:Not all CPUs entered broadcast exception handler|.* machine check processing)`,
@@ -39,13 +39,13 @@ var hardwarePattern = regexp.MustCompile(`^` + panicked + `: (?:` + strings.Join
 
 // followsPattern matches the panics that only say that the fault before them was fatal.
 // On arm64 the kind of fault comes first, as in "Oops - BUG: Fatal exception".
-var followsPattern = regexp.MustCompile(`^` + panicked + `: (?:(?:[^:]+: )?Fatal exception|softlockup: hung tasks|Hard LOCKUP)`)
+var followsPattern = lazy.Regexp(`^` + panicked + `: (?:(?:[^:]+: )?Fatal exception|softlockup: hung tasks|Hard LOCKUP)`)
 
 // fatalPattern matches the headlines that the line of diePattern always follows.
 var fatalPattern = lazy.Regexp(`^(?:BUG: kernel NULL pointer dereference|BUG: unable to handle page fault|BUG: .*stack guard page was hit|kernel BUG at |Unable to handle kernel )`)
 
 // reportPattern matches the lines that reports consist of: frames, registers and their headings.
-var reportPattern = regexp.MustCompile(`\+0x[0-9a-f]+/0x[0-9a-f]+|^ ?</?[A-Z#]+>$|^---\[ end |` +
+var reportPattern = lazy.Regexp(`\+0x[0-9a-f]+/0x[0-9a-f]+|^ ?</?[A-Z#]+>$|^---\[ end |` +
 	`^(?:[A-Z][A-Z0-9_]{1,7}|#PF|Code|Call [Tt]race|Tainted|Hardware name|Workqueue|Modules linked in):`)
 
 // programPattern matches the lines that begin with a name that an unprivileged program chose.
@@ -53,7 +53,7 @@ var programPattern = lazy.Regexp(`^.{0,15}(?:\[\d+\]:? (?:segfault at|vsyscall|b
 
 // rewrite replaces one kind of text that differs between two hosts with the same fault.
 type rewrite struct {
-	pattern *regexp.Regexp
+	pattern func() *regexp.Regexp
 	with    string
 }
 
@@ -62,31 +62,31 @@ type rewrite struct {
 // the form that most hosts print.
 var rewrites = []rewrite{
 	// The program that happened to run.
-	{regexp.MustCompile(`(?: Comm[: ]|, CPU#).*`), ""},
-	{regexp.MustCompile(`^INFO: task .{1,15}:\d+`), "INFO: task"},
-	{regexp.MustCompile(`^(watchdog: BUG: soft lockup|BUG: workqueue lockup) - .*`), "$1"},
-	{regexp.MustCompile(`^(BUG: (?:scheduling [a-z -]+|workqueue leaked [A-Za-z, ]+|using \S+ in preemptible \[\w+\] code)): .*`), "$1"},
-	{regexp.MustCompile(`^(BUG: (?:Bad page [a-z]+ in process|(?:spinlock|rwlock) [a-z -]+ on CPU)).*`), "$1"},
+	{lazy.Regexp(`(?: Comm[: ]|, CPU#).*`), ""},
+	{lazy.Regexp(`^INFO: task .{1,15}:\d+`), "INFO: task"},
+	{lazy.Regexp(`^(watchdog: BUG: soft lockup|BUG: workqueue lockup) - .*`), "$1"},
+	{lazy.Regexp(`^(BUG: (?:scheduling [a-z -]+|workqueue leaked [A-Za-z, ]+|using \S+ in preemptible \[\w+\] code)): .*`), "$1"},
+	{lazy.Regexp(`^(BUG: (?:Bad page [a-z]+ in process|(?:spinlock|rwlock) [a-z -]+ on CPU)).*`), "$1"},
 	// The CPUs, files and devices that it happened to.
-	{regexp.MustCompile(`^.*(Watchdog detected hard LOCKUP).*`), "$1"},
-	{regexp.MustCompile(`(stalls on (?:CPUs/)?tasks:).*`), "$1"},
-	{regexp.MustCompile(`^(BUG: Dentry) .*( still in use).*`), "$1$2"},
-	{regexp.MustCompile(`\(device [^)]+\)`), "(device)"},
+	{lazy.Regexp(`^.*(Watchdog detected hard LOCKUP).*`), "$1"},
+	{lazy.Regexp(`(stalls on (?:CPUs/)?tasks:).*`), "$1"},
+	{lazy.Regexp(`^(BUG: Dentry) .*( still in use).*`), "$1$2"},
+	{lazy.Regexp(`\(device [^)]+\)`), "(device)"},
 	// A live patch's module has another name for each kernel.
-	{regexp.MustCompile(` \[afloat_[^\]]*\]`), ""},
+	{lazy.Regexp(` \[afloat_[^\]]*\]`), ""},
 	// What the kernel guesses from the value of a bad pointer.
-	{regexp.MustCompile(`general protection fault, maybe for address`), "general protection fault, probably for non-canonical address"},
+	{lazy.Regexp(`general protection fault, maybe for address`), "general protection fault, probably for non-canonical address"},
 	// The error code, and flags such as PTI, which depends on the CPU.
-	{regexp.MustCompile(`: [0-9a-f]{4,16} \[#\d+\].*`), ": N N PREEMPT SMP NOPTI"},
+	{lazy.Regexp(`: [0-9a-f]{4,16} \[#\d+\].*`), ": N N PREEMPT SMP NOPTI"},
 	// Offsets, addresses, and CPU and process numbers.
-	{regexp.MustCompile(`\+0x[0-9a-f]+/0x[0-9a-f]+`), ""},
-	{regexp.MustCompile(`0x[0-9a-f]+|\b[0-9a-f]{8,16}\b|\(_*ptrval_*\)|\[#\d+\]|\b\d+\b`), "N"},
+	{lazy.Regexp(`\+0x[0-9a-f]+/0x[0-9a-f]+`), ""},
+	{lazy.Regexp(`0x[0-9a-f]+|\b[0-9a-f]{8,16}\b|\(_*ptrval_*\)|\[#\d+\]|\b\d+\b`), "N"},
 }
 
 // normal returns a headline without the text that differs between two hosts with the same fault.
 func normal(text string) string {
 	for _, r := range rewrites {
-		text = r.pattern.ReplaceAllString(text, r.with)
+		text = r.pattern().ReplaceAllString(text, r.with)
 	}
 	return text
 }

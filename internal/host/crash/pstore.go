@@ -6,12 +6,12 @@ import (
 	"io"
 	"os"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 	"time"
 
+	"github.com/afloat-project/afloat/internal/base/lazy"
 	"github.com/afloat-project/afloat/internal/base/ordering"
 	"github.com/afloat-project/afloat/internal/base/safefile"
 )
@@ -30,9 +30,9 @@ const joinedLog = "dmesg.txt"
 
 var (
 	// partHeader begins a part. Some machines also keep dumps of orderly shutdowns, which do not match.
-	partHeader = regexp.MustCompile(`^(?:Panic|Oops)#(\d{1,9})(?: Part(\d{1,9}))?\r?\n`)
+	partHeader = lazy.Regexp(`^(?:Panic|Oops)#(\d{1,9})(?: Part(\d{1,9}))?\r?\n`)
 	// partName precedes each part in joinedLog.
-	partName = regexp.MustCompile(`(?m)^dmesg-\S+:\n`)
+	partName = lazy.Regexp(`(?m)^dmesg-\S+:\n`)
 )
 
 // dumpTime is how long the kernel may take to write the dumps of one crash.
@@ -82,11 +82,11 @@ func readParts(f file) []part {
 		if hasParts(filepath.Dir(f.path)) {
 			return nil // systemd may write it again at each boot; only the parts keep the time of the crash
 		}
-		texts = partName.Split(string(data), maxFiles)
+		texts = partName().Split(string(data), maxFiles)
 	}
 	var parts []part
 	for _, text := range texts {
-		if m := partHeader.FindStringSubmatch(text); m != nil {
+		if m := partHeader().FindStringSubmatch(text); m != nil {
 			dump, _ := strconv.Atoi(m[1])   // digits
 			number, _ := strconv.Atoi(m[2]) // digits, or empty for a dump in one piece
 			text = text[len(m[0]):]

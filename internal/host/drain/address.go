@@ -5,10 +5,10 @@ import (
 	"errors"
 	"fmt"
 	"net"
-	"regexp"
 	"strconv"
 	"strings"
 
+	"github.com/afloat-project/afloat/internal/base/lazy"
 	"github.com/afloat-project/afloat/internal/base/safefile"
 )
 
@@ -21,7 +21,7 @@ const (
 	sunPath = 108
 )
 
-var serviceName = regexp.MustCompile(`^[a-z][a-z0-9-]*$`)
+var serviceName = lazy.Regexp(`^[a-z][a-z0-9-]*$`)
 
 // parseAddress reads a socket as HAProxy's configuration writes it, with or without a prefix such as ipv4@.
 func parseAddress(s string) (address, error) {
@@ -73,7 +73,7 @@ func parseTCP(network, s string) (address, error) {
 	if strings.ContainsAny(host, " \t[]@/$,") || strings.Contains(host, ":") && net.ParseIP(strings.Split(host, "%")[0]) == nil {
 		return address{}, errors.New(socketForms)
 	}
-	if n, err := strconv.ParseUint(port, 10, 16); (err != nil || n == 0) && !serviceName.MatchString(port) {
+	if n, err := strconv.ParseUint(port, 10, 16); (err != nil || n == 0) && !serviceName().MatchString(port) {
 		return address{}, fmt.Errorf("port %q is not a number from 1 to 65535: expected HOST:PORT", port)
 	}
 	return address{network, net.JoinHostPort(host, port)}, nil

@@ -6,10 +6,11 @@ import (
 	"fmt"
 	"net"
 	"net/netip"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/afloat-project/afloat/internal/base/lazy"
 )
 
 // After a reload, HAProxy's old workers keep their sessions, but the stats socket leads only to
@@ -68,8 +69,8 @@ type worker struct {
 }
 
 var (
-	pidLine    = regexp.MustCompile(`(?m)^Pid: (\d{1,9})$`)
-	masterLine = regexp.MustCompile(`(?m)^HAPROXY_MASTER_CLI=(.+)$`)
+	pidLine    = lazy.Regexp(`(?m)^Pid: (\d{1,9})$`)
+	masterLine = lazy.Regexp(`(?m)^HAPROXY_MASTER_CLI=(.+)$`)
 )
 
 func (s Server) worker(ctx context.Context) (worker, error) {
@@ -81,12 +82,12 @@ func (s Server) worker(ctx context.Context) (worker, error) {
 	if err != nil {
 		return w, err
 	}
-	pid := pidLine.FindStringSubmatch(answer)
+	pid := pidLine().FindStringSubmatch(answer)
 	if pid == nil {
 		return w, fmt.Errorf("no process ID in the response %.100q", answer)
 	}
 	w.pid, _ = strconv.Atoi(pid[1]) // digits
-	if list := masterLine.FindStringSubmatch(answer); list != nil {
+	if list := masterLine().FindStringSubmatch(answer); list != nil {
 		w.masters = reachable(strings.Split(list[1], ";"), w.remote)
 	}
 	return w, nil
@@ -204,7 +205,7 @@ func (s Server) sessionsIn(ctx context.Context, master string, pids []int) (left
 	return old, nil
 }
 
-var sessionID = regexp.MustCompile(`^(0x[0-9a-f]+): `)
+var sessionID = lazy.Regexp(`^(0x[0-9a-f]+): `)
 
 // cutOld ends the server's sessions in old workers. These refuse "shutdown sessions server", so each is ended by its id.
 func (s Server) cutOld(ctx context.Context, old leftovers) error {
@@ -212,7 +213,7 @@ func (s Server) cutOld(ctx context.Context, old leftovers) error {
 		ask := inWorker(old.master, pid)
 		list, err := ask(ctx, "show sess")
 		for line := range strings.Lines(list) {
-			id, fields := sessionID.FindStringSubmatch(line), strings.Fields(line)
+			id, fields := sessionID().FindStringSubmatch(line), strings.Fields(line)
 			if err == nil && id != nil && slices.Contains(fields, "be="+s.Backend) && slices.Contains(fields, "srv="+s.Name) {
 				var answer string
 				if answer, err = ask(ctx, "shutdown session "+id[1]); err == nil && answer != "" && !strings.HasPrefix(answer, "No such session") {

@@ -9,7 +9,7 @@ import (
 )
 
 func (h *Host) compared() *compare.Host {
-	c := &compare.Host{Root: h.Root, Ask: h.Ask, Run: h.Run, Managed: managedLayout.MatchString}
+	c := &compare.Host{Root: h.Root, Ask: h.Ask, Run: h.Run, Managed: managedLayout().MatchString}
 	if h.Bare {
 		c.Ask = nil
 	}

@@ -5,11 +5,11 @@ import (
 	"os"
 	"path"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 
+	"github.com/afloat-project/afloat/internal/base/lazy"
 	"github.com/afloat-project/afloat/internal/base/safefile"
 )
 
@@ -31,13 +31,15 @@ const maxDescriptors = 4096
 const noSession = "4294967295"
 
 var (
-	fuseConnection = regexp.MustCompile(`(?m)^fuse_connection:\s*(\d+)`)
-	realUID        = regexp.MustCompile(`(?m)^Uid:\s*(\d+)`)
-	fuseOwner      = regexp.MustCompile(`\buser_id=\d+`)
+	fuseConnection = lazy.Regexp(`(?m)^fuse_connection:\s*(\d+)`)
+	realUID        = lazy.Regexp(`(?m)^Uid:\s*(\d+)`)
+	fuseOwner      = lazy.Regexp(`\buser_id=\d+`)
 )
 
 // owner returns the ID of the user who mounted a FUSE file system.
-func (m mount) owner() string { return strings.TrimPrefix(fuseOwner.FindString(m.options), "user_id=") }
+func (m mount) owner() string {
+	return strings.TrimPrefix(fuseOwner().FindString(m.options), "user_id=")
+}
 
 // fuseServers ignores errors: a process may end, and a mount without a known server blocks the reboot.
 func (h *Host) fuseServers(running []unit) (servers []fuseServer) {
@@ -56,7 +58,7 @@ func (h *Host) fuseServers(running []unit) (servers []fuseServer) {
 				continue
 			}
 			serves = true
-			if m := fuseConnection.FindStringSubmatch(read("fdinfo/" + fd)); m != nil {
+			if m := fuseConnection().FindStringSubmatch(read("fdinfo/" + fd)); m != nil {
 				device, _ := strconv.ParseUint(m[1], 10, 32)
 				s.devices = append(s.devices, fmt.Sprintf("%d:%d", device>>20, device&(1<<20-1))) // the kernel's own encoding
 			}
@@ -67,7 +69,7 @@ func (h *Host) fuseServers(running []unit) (servers []fuseServer) {
 		for arg := range strings.SplitSeq(read("cmdline"), "\x00") {
 			s.args = append(s.args, path.Clean(arg))
 		}
-		if m := realUID.FindStringSubmatch(read("status")); m != nil {
+		if m := realUID().FindStringSubmatch(read("status")); m != nil {
 			s.uid = m[1]
 		}
 		name, session := service(read("cgroup")), read("sessionid")

@@ -4,17 +4,17 @@ import (
 	"maps"
 	"path"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 
+	"github.com/afloat-project/afloat/internal/base/lazy"
 	"github.com/afloat-project/afloat/internal/base/safefile"
 )
 
 // managedLayout matches the mount points that programs create on demand. The kernel does not record
 // who mounted something, and a program's data directory can be anywhere, so this goes by the layout
 // below that directory. A mount that matches nothing holds the reboot up, which is the safe mistake.
-var managedLayout = regexp.MustCompile(strings.Join([]string{
+var managedLayout = lazy.Regexp(strings.Join([]string{
 	`^/(run|tmp)/`,        // the mount point itself does not survive a reboot
 	`^/media/[^/]+/[^/]+`, // udisks: /media/USER/LABEL
 	`^(/var/lib/snapd)?/snap/`,
@@ -34,7 +34,7 @@ var managedLayout = regexp.MustCompile(strings.Join([]string{
 // holdsData reports whether a mount is of a disk or a server, and not one that a program makes as it needs it.
 func holdsData(where, what string) bool {
 	storage := strings.HasPrefix(what, "/dev/") || strings.Contains(what, ":/") || strings.HasPrefix(what, "//")
-	return storage && where != "/" && !managedLayout.MatchString(where)
+	return storage && where != "/" && !managedLayout().MatchString(where)
 }
 
 // mount is a line of the mount table.

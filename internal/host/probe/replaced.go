@@ -4,24 +4,25 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 	"syscall"
 	"time"
 
 	systemd "github.com/afloat-project/afloat/internal/host/unit"
+
+	"github.com/afloat-project/afloat/internal/base/lazy"
 )
 
 var (
 	// deletedCode matches a line of /proc/PID/maps: addresses, rights, offset, device, inode, path.
-	deletedCode = regexp.MustCompile(`(?m)^\S+ ..x. \S+ \S+ \S+ +(/.*) \(deleted\)$`)
+	deletedCode = lazy.Regexp(`(?m)^\S+ ..x. \S+ \S+ \S+ +(/.*) \(deleted\)$`)
 	// scratch matches memory that only has a file's name, O_TMPFILE files, and directories for temporary files.
-	scratch = regexp.MustCompile(`^/(memfd:|SYSV|anon_hugepage|\[|dev/|run/)|/#[0-9]+$|/\.?(tmp|temp|cache)/`)
+	scratch = lazy.Regexp(`^/(memfd:|SYSV|anon_hugepage|\[|dev/|run/)|/#[0-9]+$|/\.?(tmp|temp|cache)/`)
 	// systemCode matches the directories that only package managers and administrators write to.
-	systemCode = regexp.MustCompile(`^(/usr(/local)?)?/(s?bin|lib(32|64|x32|exec)?)/`)
+	systemCode = lazy.Regexp(`^(/usr(/local)?)?/(s?bin|lib(32|64|x32|exec)?)/`)
 	// libraryVersion matches the version in libssl.so.3.0.7 and libc-2.31.so.
-	libraryVersion = regexp.MustCompile(`(-[0-9]+(\.[0-9]+)+)?\.so(\.[0-9]+)*$`)
+	libraryVersion = lazy.Regexp(`(-[0-9]+(\.[0-9]+)+)?\.so(\.[0-9]+)*$`)
 )
 
 // replaced returns the first file that a process runs code from and that an update has replaced, or "".
@@ -35,12 +36,12 @@ func (h *Host) replaced(dir, maps string, end time.Time) string {
 		root = h.Root
 	}
 	program, _ := os.Readlink(filepath.Join(dir, "exe")) // the process may have ended
-	for _, m := range deletedCode.FindAllStringSubmatch(maps, -1) {
+	for _, m := range deletedCode().FindAllStringSubmatch(maps, -1) {
 		if time.Now().After(end) {
 			break
 		}
 		file := systemd.InstalledName(m[1])
-		if !scratch.MatchString(file) && (updated(root, file, program == m[1]+" (deleted)") || root != h.Root && updated(h.Root, file, false)) {
+		if !scratch().MatchString(file) && (updated(root, file, program == m[1]+" (deleted)") || root != h.Root && updated(h.Root, file, false)) {
 			return file
 		}
 	}
@@ -55,10 +56,10 @@ func updated(root, file string, isProgram bool) bool {
 	if err == nil && dir.Mode()&fs.ModeSticky != 0 { // a shared temporary directory
 		return false
 	}
-	if isProgram || systemCode.MatchString(file) && (err != nil || dir.Sys().(*syscall.Stat_t).Uid == 0) {
+	if isProgram || systemCode().MatchString(file) && (err != nil || dir.Sys().(*syscall.Stat_t).Uid == 0) {
 		return true
 	}
-	stem := func(name string) string { return libraryVersion.ReplaceAllString(name, ".so") }
+	stem := func(name string) string { return libraryVersion().ReplaceAllString(name, ".so") }
 	siblings, _ := os.ReadDir(filepath.Dir(path)) // it may be gone too
 	return slices.ContainsFunc(siblings, func(s fs.DirEntry) bool { return stem(s.Name()) == stem(filepath.Base(file)) })
 }

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/afloat-project/afloat/internal/base/lazy"
 	"github.com/afloat-project/afloat/internal/base/wait"
 	"github.com/afloat-project/afloat/internal/model/vendors"
 )
@@ -150,9 +151,9 @@ func errSuperseded(level string) error {
 }
 
 var (
-	neverChecks = regexp.MustCompile(`(?m)^\s*check-interval:\s*"?0"?\s*(#.*)?$`)
-	snapHeld    = regexp.MustCompile(`(?m)^canonical-livepatch\s.*[\s,]held(,\S+)?\s*$`) // in the last column, Notes
-	allHeld     = regexp.MustCompile(`(?m)^hold: forever$`)
+	neverChecks = lazy.Regexp(`(?m)^\s*check-interval:\s*"?0"?\s*(#.*)?$`)
+	snapHeld    = lazy.Regexp(`(?m)^canonical-livepatch\s.*[\s,]held(,\S+)?\s*$`) // in the last column, Notes
+	allHeld     = lazy.Regexp(`(?m)^hold: forever$`)
 )
 
 func (c canonical) autoUpdate(ctx context.Context) string {
@@ -161,9 +162,9 @@ func (c canonical) autoUpdate(ctx context.Context) string {
 		return err == nil && r.MatchString(out)
 	}
 	switch {
-	case !prints(neverChecks, c.Path(livepatchClient), "config", "check-interval", "--format", "yaml"):
+	case !prints(neverChecks(), c.Path(livepatchClient), "config", "check-interval", "--format", "yaml"):
 		return "check-interval of canonical-livepatch"
-	case !prints(snapHeld, "snap", "list", "canonical-livepatch") && !prints(allHeld, "snap", "refresh", "--time"): // a refresh restarts the daemon
+	case !prints(snapHeld(), "snap", "list", "canonical-livepatch") && !prints(allHeld(), "snap", "refresh", "--time"): // a refresh restarts the daemon
 		return "snapd's refreshes (run: snap refresh --hold canonical-livepatch)"
 	}
 	return ""

@@ -11,6 +11,7 @@ import (
 	"regexp"
 	"strings"
 
+	"github.com/afloat-project/afloat/internal/base/lazy"
 	"github.com/afloat-project/afloat/internal/base/safefile"
 	"github.com/afloat-project/afloat/internal/model/vendors"
 )
@@ -32,13 +33,13 @@ const (
 )
 
 var (
-	kcarePin    = regexp.MustCompile(`(?m)^\s*PATCH_LEVEL\s*=\s*(\d+)`)
-	buildTime   = regexp.MustCompile(`(?m)^time: (\d{4})-(\d\d)-(\d\d) (\d\d):(\d\d):(\d\d)`)
-	patchNumber = regexp.MustCompile(`kpatch-description"?: "?(\d+)`) // as text or JSON
-	kcareManual = regexp.MustCompile(`(?mi)^\s*AUTO_UPDATE\s*=\s*(no?|false|off|0)\s*$`)
-	kcareLocal  = regexp.MustCompile(`(?mi)^\s*UPDATE_POLICY\s*=\s*LOCAL\s*$`)
-	kcarePrefix = regexp.MustCompile(`(?m)^\s*PREFIX *= */?([\w.-]+)`)
-	kcareType   = regexp.MustCompile(`(?m)^\s*PATCH_TYPE *= *(\w+)`)
+	kcarePin    = lazy.Regexp(`(?m)^\s*PATCH_LEVEL\s*=\s*(\d+)`)
+	buildTime   = lazy.Regexp(`(?m)^time: (\d{4})-(\d\d)-(\d\d) (\d\d):(\d\d):(\d\d)`)
+	patchNumber = lazy.Regexp(`kpatch-description"?: "?(\d+)`) // as text or JSON
+	kcareManual = lazy.Regexp(`(?mi)^\s*AUTO_UPDATE\s*=\s*(no?|false|off|0)\s*$`)
+	kcareLocal  = lazy.Regexp(`(?mi)^\s*UPDATE_POLICY\s*=\s*LOCAL\s*$`)
+	kcarePrefix = lazy.Regexp(`(?m)^\s*PREFIX *= */?([\w.-]+)`)
+	kcareType   = lazy.Regexp(`(?m)^\s*PATCH_TYPE *= *(\w+)`)
 )
 
 // submatch returns the first group of an expression in a text, or "".
@@ -51,7 +52,7 @@ func submatch(r *regexp.Regexp, text string) string {
 
 // builtAt returns the level in the description of a patch set, or "".
 func builtAt(description string) string {
-	if m := buildTime.FindStringSubmatch(description); m != nil {
+	if m := buildTime().FindStringSubmatch(description); m != nil {
 		return strings.Join(m[1:4], "") + "." + strings.Join(m[4:], "")
 	}
 	return ""
@@ -70,8 +71,8 @@ func (k kernelcare) level(ctx context.Context, option string) (string, error) {
 func (k kernelcare) cached() map[string]string {
 	settings, _ := k.read(kcareSettings)
 	version, _ := k.read("proc/version")
-	before := fmt.Sprintf("%s-%x-", cmp.Or(submatch(kcarePrefix, settings), "none"), sha1.Sum([]byte(version)))
-	after := "-" + cmp.Or(strings.ToLower(submatch(kcareType, settings)), "default")
+	before := fmt.Sprintf("%s-%x-", cmp.Or(submatch(kcarePrefix(), settings), "none"), sha1.Sum([]byte(version)))
+	after := "-" + cmp.Or(strings.ToLower(submatch(kcareType(), settings)), "default")
 	files, _ := filepath.Glob(filepath.Join(k.Path(kcareCache), before+"*"+after, "kpatch*.info")) // only the stars are wildcards
 	levels := map[string]string{}
 	for _, file := range files {
@@ -90,7 +91,7 @@ const maxDescription = 8 << 20
 // loadedNumber returns the number of the running patch set without asking the server, or "".
 func (k kernelcare) loadedNumber(ctx context.Context) string {
 	out, _ := k.Run(ctx, k.Path(kcareHelper), "info") // callers then ask the client
-	return submatch(patchNumber, out)
+	return submatch(patchNumber(), out)
 }
 
 // number returns the number of a level that has run on this host, or "".
@@ -132,7 +133,7 @@ func (k kernelcare) save(ctx context.Context) error {
 	if number == "" {
 		var info string
 		info, err = k.Run(ctx, "kcarectl", "--info", "--json") // the text is only a notice while an update is available
-		number = submatch(patchNumber, info)
+		number = submatch(patchNumber(), info)
 	}
 	if number == "" {
 		return cmp.Or(err, errors.New("kcarectl --info --json shows no patch level"))
@@ -190,7 +191,7 @@ func (k kernelcare) update(ctx context.Context, down bool) error {
 // load pins the client to a number for the length of one update.
 func (k kernelcare) load(ctx context.Context, number string, down bool) error {
 	settings, _ := k.read(kcareSettings)
-	if err := k.note(ownPin, cmp.Or(submatch(kcarePin, settings), "-1")); err != nil {
+	if err := k.note(ownPin, cmp.Or(submatch(kcarePin(), settings), "-1")); err != nil {
 		return err
 	}
 	_, err := k.Run(ctx, "kcarectl", "--set-patch-level", number)
@@ -217,9 +218,9 @@ func (k kernelcare) unpin(ctx context.Context) error {
 
 func (k kernelcare) autoUpdate(context.Context) string {
 	switch settings, _ := k.read(kcareSettings); {
-	case !kcareManual.MatchString(settings):
+	case !kcareManual().MatchString(settings):
 		return "AUTO_UPDATE in /" + kcareSettings
-	case !kcareLocal.MatchString(settings): // each boot fetches the newest level
+	case !kcareLocal().MatchString(settings): // each boot fetches the newest level
 		return "UPDATE_POLICY in /" + kcareSettings
 	}
 	return ""

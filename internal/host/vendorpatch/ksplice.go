@@ -6,10 +6,10 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"regexp"
 	"slices"
 	"strings"
 
+	"github.com/afloat-project/afloat/internal/base/lazy"
 	"github.com/afloat-project/afloat/internal/model/vendors"
 )
 
@@ -18,11 +18,11 @@ import (
 type ksplice struct{ *Host }
 
 var (
-	kspliceUpdate = regexp.MustCompile(`(?m)^\[\w+\] .*`)
-	effectiveNow  = regexp.MustCompile(`Effective kernel version is (\S+)`)
-	effectiveLine = regexp.MustCompile(`(?m)^([0-9][^/\s]*)/#.*`)
-	architecture  = regexp.MustCompile(`\.(x86_64|aarch64)$`)
-	autoinstall   = regexp.MustCompile(`(?mi)^\s*autoinstall\s*=\s*(yes|true|on|1)\s*$`)
+	kspliceUpdate = lazy.Regexp(`(?m)^\[\w+\] .*`)
+	effectiveNow  = lazy.Regexp(`Effective kernel version is (\S+)`)
+	effectiveLine = lazy.Regexp(`(?m)^([0-9][^/\s]*)/#.*`)
+	architecture  = lazy.Regexp(`\.(x86_64|aarch64)$`)
+	autoinstall   = lazy.Regexp(`(?mi)^\s*autoinstall\s*=\s*(yes|true|on|1)\s*$`)
 )
 
 func (k ksplice) running(ctx context.Context, l loaded) (string, vendors.CVEs, error) {
@@ -30,7 +30,7 @@ func (k ksplice) running(ctx context.Context, l loaded) (string, vendors.CVEs, e
 		return "", "", nil
 	}
 	out, err := k.Run(ctx, "uptrack-show")
-	updates := kspliceUpdate.FindAllString(out, -1)
+	updates := kspliceUpdate().FindAllString(out, -1)
 	if err != nil || len(updates) == 0 {
 		return "", "", err
 	}
@@ -40,19 +40,19 @@ func (k ksplice) running(ctx context.Context, l loaded) (string, vendors.CVEs, e
 		fixes[i], _, _ = strings.Cut(line, ": ") // the description may mention other CVEs
 	}
 	cves := vendors.FindCVEs(strings.Join(fixes, "\n"))
-	m := effectiveNow.FindStringSubmatch(out)
+	m := effectiveNow().FindStringSubmatch(out)
 	if m == nil {
 		return "", cves, errors.New("uptrack-show names no effective kernel version")
 	}
-	return architecture.ReplaceAllString(m[1], ""), cves, nil
+	return architecture().ReplaceAllString(m[1], ""), cves, nil
 }
 
 // effective returns the argument of --effective for each level.
 func (k ksplice) effective(ctx context.Context) (map[string]string, error) {
 	out, err := k.Run(ctx, "uptrack-upgrade", "--list-effective")
 	all := map[string]string{}
-	for _, m := range effectiveLine.FindAllStringSubmatch(out, -1) {
-		all[architecture.ReplaceAllString(m[1], "")] = strings.TrimSpace(m[0])
+	for _, m := range effectiveLine().FindAllStringSubmatch(out, -1) {
+		all[architecture().ReplaceAllString(m[1], "")] = strings.TrimSpace(m[0])
 	}
 	if err != nil {
 		err = fmt.Errorf("%w (choosing a level needs Ksplice's offline client)", err)
@@ -63,7 +63,7 @@ func (k ksplice) effective(ctx context.Context) (map[string]string, error) {
 func (k ksplice) offered(ctx context.Context) ([]string, error) {
 	booted, unknown := k.Options.Running()
 	all, err := k.effective(ctx)
-	delete(all, architecture.ReplaceAllString(booted, ""))
+	delete(all, architecture().ReplaceAllString(booted, ""))
 	return slices.Collect(maps.Keys(all)), cmp.Or(err, unknown)
 }
 
@@ -97,7 +97,7 @@ func (k ksplice) set(ctx context.Context, level string) error {
 }
 
 func (k ksplice) autoUpdate(context.Context) string {
-	if settings, _ := k.read("etc/uptrack/uptrack.conf"); autoinstall.MatchString(settings) {
+	if settings, _ := k.read("etc/uptrack/uptrack.conf"); autoinstall().MatchString(settings) {
 		return "autoinstall in /etc/uptrack/uptrack.conf"
 	}
 	return ""

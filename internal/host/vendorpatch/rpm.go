@@ -8,10 +8,10 @@ import (
 	"html"
 	"path"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 
+	"github.com/afloat-project/afloat/internal/base/lazy"
 	"github.com/afloat-project/afloat/internal/host/pkgmgr/dnf"
 	"github.com/afloat-project/afloat/internal/model/vendors"
 )
@@ -30,7 +30,7 @@ func moduleName(file string) string {
 	return strings.ReplaceAll(name, "-", "_")
 }
 
-var moduleFile = regexp.MustCompile(`^/.*\.ko(\.(xz|zst|gz))?$`)
+var moduleFile = lazy.Regexp(`^/.*\.ko(\.(xz|zst|gz))?$`)
 
 // installed returns a package without a level if it is not installed.
 func (h *Host) installed(ctx context.Context, name string) (rpmPatch, error) {
@@ -42,7 +42,7 @@ func (h *Host) installed(ctx context.Context, name string) (rpmPatch, error) {
 	for _, line := range strings.Split(out, "\n") {
 		if level, ok := strings.CutPrefix(line, "level "); ok {
 			p.level, p.mixed = level, p.level != ""
-		} else if moduleFile.MatchString(line) {
+		} else if moduleFile().MatchString(line) {
 			p.files = append(p.files, line)
 		}
 	}
@@ -140,18 +140,18 @@ func (h *Host) disableOthers(ctx context.Context, vendor vendors.Name, p rpmPatc
 type kpatch struct{ *Host }
 
 var (
-	releaseNumbers = regexp.MustCompile(`^[0-9.]+-[0-9]+(\.[0-9]+)*`)
+	releaseNumbers = lazy.Regexp(`^[0-9.]+-[0-9]+(\.[0-9]+)*`)
 	// emptyLevel matches the packages without a module, which only subscribe a host.
-	emptyLevel = regexp.MustCompile(`^(0|1\.0)-0(\.|$)`)
+	emptyLevel = lazy.Regexp(`^(0|1\.0)-0(\.|$)`)
 	// vendorsOwn matches the modules of Red Hat and Amazon, as opposed to those that an administrator built.
-	vendorsOwn = regexp.MustCompile(`^(kpatch(_[0-9]+){5,}$|livepatch_CVE_)`)
+	vendorsOwn = lazy.Regexp(`^(kpatch(_[0-9]+){5,}$|livepatch_CVE_)`)
 	// changelogCVEs matches Red Hat's list at the end of a line. The text before it may mention other CVEs.
-	changelogCVEs = regexp.MustCompile(`\{[^{}]*\}`)
+	changelogCVEs = lazy.Regexp(`\{[^{}]*\}`)
 )
 
 func (k kpatch) packageName() (string, error) {
 	release, err := k.Options.Running()
-	numbers := releaseNumbers.FindString(release)
+	numbers := releaseNumbers().FindString(release)
 	if strings.Contains(release, ".amzn") {
 		return "kernel-livepatch-" + numbers, err
 	}
@@ -170,7 +170,7 @@ func (k kpatch) running(ctx context.Context, l loaded) (string, vendors.CVEs, er
 	}
 	changelog, err := k.Run(ctx, "rpm", "--query", "--changelog", name)
 	// Amazon names each module after its CVE.
-	return level, vendors.FindCVEs(strings.Join(append(changelogCVEs.FindAllString(changelog, -1), enabled...), " ")), err
+	return level, vendors.FindCVEs(strings.Join(append(changelogCVEs().FindAllString(changelog, -1), enabled...), " ")), err
 }
 
 func (k kpatch) offered(ctx context.Context) ([]string, error) {
@@ -188,7 +188,7 @@ func (k kpatch) offered(ctx context.Context) ([]string, error) {
 			return nil, cmp.Or(err, errors.New("no enabled repository has a kernel; check the host's subscription and repositories"))
 		}
 	}
-	return slices.DeleteFunc(levels, emptyLevel.MatchString), err
+	return slices.DeleteFunc(levels, emptyLevel().MatchString), err
 }
 
 func (k kpatch) save(ctx context.Context) error {
@@ -229,7 +229,7 @@ func (k kpatch) install(ctx context.Context, name, level string) (rpmPatch, erro
 			return dnf.Run(ctx, k.Options, "install", "--assumeyes", "--setopt=install_weak_deps=False", name+"-"+level)
 		})
 	}
-	if p, _ := k.installed(ctx, name); emptyLevel.MatchString(p.level) {
+	if p, _ := k.installed(ctx, name); emptyLevel().MatchString(p.level) {
 		k.remember("kpatch-empty", p.level)
 	}
 	if empty := k.recall("kpatch-empty"); level == "" && empty != "" {
@@ -248,7 +248,7 @@ func (k kpatch) persist(ctx context.Context, p rpmPatch) error {
 	var names []string
 	for _, file := range copies {
 		name := moduleName(file)
-		if names = append(names, name); err == nil && vendorsOwn.MatchString(name) && !slices.ContainsFunc(p.files, func(f string) bool { return moduleName(f) == name }) {
+		if names = append(names, name); err == nil && vendorsOwn().MatchString(name) && !slices.ContainsFunc(p.files, func(f string) bool { return moduleName(f) == name }) {
 			_, err = k.Run(ctx, "rm", "-f", file)
 		}
 	}
@@ -272,9 +272,9 @@ type suse struct{ *Host }
 
 var (
 	// klpCVEs matches a module's name, and the CVEs among the indented lines below it.
-	klpCVEs  = regexp.MustCompile(`(?m)^(\S+)\n(?:[ \t].*\n)*?[ \t]+CVE:(.*)`)
-	editions = regexp.MustCompile(`<solvable [^>]*edition="([^"]+)"[^>]*`)
-	xmlError = regexp.MustCompile(`<message type="error">([^<]+)`)
+	klpCVEs  = lazy.Regexp(`(?m)^(\S+)\n(?:[ \t].*\n)*?[ \t]+CVE:(.*)`)
+	editions = lazy.Regexp(`<solvable [^>]*edition="([^"]+)"[^>]*`)
+	xmlError = lazy.Regexp(`<message type="error">([^<]+)`)
 )
 
 // zypper runs it, and waits up to three minutes for its lock. By default, even a search fails at once.
@@ -283,7 +283,7 @@ func (s suse) zypper(ctx context.Context, args ...string) (string, error) {
 	if err == nil {
 		return out, nil
 	}
-	if m := xmlError.FindStringSubmatch(out); m != nil {
+	if m := xmlError().FindStringSubmatch(out); m != nil {
 		return out, fmt.Errorf("zypper: %.400s", strings.Join(strings.Fields(html.UnescapeString(m[1])), " "))
 	}
 	return out, fmt.Errorf("zypper: %w", cmp.Or(errors.Unwrap(err), err)) // Run has named env as the program
@@ -305,7 +305,7 @@ func (s suse) running(ctx context.Context, l loaded) (string, vendors.CVEs, erro
 	}
 	out, err := s.Run(ctx, "klp", "-v", "patches")
 	fixes := ""
-	for _, m := range klpCVEs.FindAllStringSubmatch(out, -1) {
+	for _, m := range klpCVEs().FindAllStringSubmatch(out, -1) {
 		if slices.Contains(l.patches, m[1]) { // klp also lists replaced patches
 			fixes += m[2] + "\n"
 		}
@@ -322,7 +322,7 @@ func (s suse) offered(ctx context.Context) (levels []string, err error) {
 	if strings.Contains(out, "No matching items found") {
 		return nil, nil
 	}
-	for _, m := range editions.FindAllStringSubmatch(out, -1) {
+	for _, m := range editions().FindAllStringSubmatch(out, -1) {
 		if !strings.Contains(m[0], `repository="(System Packages)"`) { // installed, but in no repository
 			levels = append(levels, m[1])
 		}

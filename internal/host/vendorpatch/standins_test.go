@@ -140,7 +140,7 @@ func TestKernelCareReverts(t *testing.T) {
 			m := withKernelCare(t, kcareHelper)
 			m.sh(tc.before)
 			m.switchTo(kcare1, tc.runs)
-			if settings, _ := m.read(kcareSettings); kcarePin.MatchString(settings) {
+			if settings, _ := m.read(kcareSettings); kcarePin().MatchString(settings) {
 				t.Errorf("the client stays pinned: %q", settings)
 			}
 			m.switchTo("", "")
@@ -172,7 +172,7 @@ func TestKernelCareRestoresThePinAfterACrash(t *testing.T) {
 	}
 	m.sh("cp kcarectl bin/")
 	m.switchTo(kcare1, kcare1)
-	if settings, _ := m.read(kcareSettings); kcarePin.MatchString(settings) {
+	if settings, _ := m.read(kcareSettings); kcarePin().MatchString(settings) {
 		t.Errorf("the client stays pinned: %q", settings)
 	}
 }

@@ -7,13 +7,13 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
-	"regexp"
 	"slices"
 	"strings"
 	"time"
 
 	cvss4 "github.com/pandatix/go-cvss/40"
 
+	"github.com/afloat-project/afloat/internal/base/lazy"
 	"github.com/afloat-project/afloat/internal/model/cve"
 	"github.com/afloat-project/afloat/internal/model/packages"
 )
@@ -111,16 +111,16 @@ func severityOf(rating string) string {
 }
 
 var (
-	cvePattern = regexp.MustCompile(`^(?:DEBIAN-|UBUNTU-)?(CVE-\d{4}-\d{4,12})$`)
+	cvePattern = lazy.Regexp(`^(?:DEBIAN-|UBUNTU-)?(CVE-\d{4}-\d{4,12})$`)
 	// Ubuntu's variants extend a release's archive, as in Ubuntu:Pro:FIPS-updates:22.04:LTS and
 	// Ubuntu:Pro:24.04:LTS:Realtime:Kernel. Their packages differ from the release's in name or in version.
-	ecosystemPattern = regexp.MustCompile(`^(Debian|Ubuntu)(?::[A-Za-z][\w-]*)*:([0-9.]+)(?::[A-Za-z][\w-]*)*$`)
+	ecosystemPattern = lazy.Regexp(`^(Debian|Ubuntu)(?::[A-Za-z][\w-]*)*:([0-9.]+)(?::[A-Za-z][\w-]*)*$`)
 )
 
 // cvesIn returns the distinct CVEs among IDs, without a distribution's prefix.
 func cvesIn(ids ...string) (cves []string) {
 	for _, id := range ids {
-		if m := cvePattern.FindStringSubmatch(id); m != nil {
+		if m := cvePattern().FindStringSubmatch(id); m != nil {
 			cves = append(cves, m[1])
 		}
 	}
@@ -172,7 +172,7 @@ func (b *Builder) addOSV(r io.Reader) error {
 	}
 	base := record.advisory()
 	for _, affected := range record.Affected {
-		m := ecosystemPattern.FindStringSubmatch(affected.Package.Ecosystem)
+		m := ecosystemPattern().FindStringSubmatch(affected.Package.Ecosystem)
 		if m == nil {
 			b.ignore(affected.Package.Ecosystem)
 			continue

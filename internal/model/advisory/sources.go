@@ -2,11 +2,11 @@ package advisory
 
 import (
 	"cmp"
-	"regexp"
 	"slices"
 	"sort"
 	"strings"
 
+	"github.com/afloat-project/afloat/internal/base/lazy"
 	"github.com/afloat-project/afloat/internal/model/packages"
 )
 
@@ -45,19 +45,19 @@ func (f *Feed) spans(u *packages.Update) []span {
 
 // kernelSeries matches the series in a kernel's version, and seriesSuffix that in a source such as linux-aws-6.17.
 var (
-	kernelSeries = regexp.MustCompile(`^\d+\.\d+`)
-	seriesSuffix = regexp.MustCompile(`-\d+\.\d+$`)
+	kernelSeries = lazy.Regexp(`^\d+\.\d+`)
+	seriesSuffix = lazy.Regexp(`-\d+\.\d+$`)
 )
 
 // spansOfLeftSeries returns the rest of the old series if a metapackage moves to a newer one, which is assumed to have
 // its fixes. Ubuntu's rolling kernels change their source then. Agents do not report the old source, but only
 // these two can have versions of that series.
 func spansOfLeftSeries(flavour string, u *packages.Update) (all []span) {
-	series := kernelSeries.FindString(u.Installed)
-	if series == "" || series == kernelSeries.FindString(u.Version) {
+	series := kernelSeries().FindString(u.Installed)
+	if series == "" || series == kernelSeries().FindString(u.Version) {
 		return nil
 	}
-	line := "linux" + seriesSuffix.ReplaceAllString(flavour, "")
+	line := "linux" + seriesSuffix().ReplaceAllString(flavour, "")
 	for _, source := range []string{line + "-" + series, strings.TrimSuffix(line, "-hwe")} {
 		if source != "linux"+flavour {
 			all = append(all, span{source: source, from: lastOfABI(u.Installed), to: series + ".999999", byABI: true})
@@ -67,19 +67,19 @@ func spansOfLeftSeries(flavour string, u *packages.Update) (all []span) {
 }
 
 // kernelABI matches the upstream version and the ABI number in 5.15.0-100.110 and in 5.15.0.100.97.
-var kernelABI = regexp.MustCompile(`^(\d+\.\d+\.\d+)[.-](\d+)\b`)
+var kernelABI = lazy.Regexp(`^(\d+\.\d+\.\d+)[.-](\d+)\b`)
 
 // lastOfABI returns a version above all uploads of an Ubuntu kernel's ABI, and below the next ABI.
 // Only the ABI is common to a kernel and its metapackage, which counts its own uploads.
 func lastOfABI(version string) string {
-	if m := kernelABI.FindStringSubmatch(version); m != nil {
+	if m := kernelABI().FindStringSubmatch(version); m != nil {
 		return m[1] + "-" + m[2] + ".999999"
 	}
 	return version
 }
 
 // signedPart matches what signing adds to a name, as in linux-signed-6.12-amd64 and fwupd-amd64-signed.
-var signedPart = regexp.MustCompile(`-(signed|amd64|arm64|armhf|i386|ia32|loong64|riscv64)\b`)
+var signedPart = lazy.Regexp(`-(signed|amd64|arm64|armhf|i386|ia32|loong64|riscv64)\b`)
 
 // signedFrom has the sources of the images whose names, without signedPart, are not those of their source.
 var signedFrom = map[string][]string{
@@ -95,7 +95,7 @@ func unsignedSources(source string) []string {
 	if !strings.Contains(source+"-", "-signed-") {
 		return nil
 	}
-	name := signedPart.ReplaceAllString(source, "")
+	name := signedPart().ReplaceAllString(source, "")
 	if sources := signedFrom[name]; sources != nil {
 		return sources
 	}
@@ -103,13 +103,13 @@ func unsignedSources(source string) []string {
 }
 
 // replacedDash matches a version up to the plus sign that took the place of its dash.
-var replacedDash = regexp.MustCompile(`^(?:1\+)?(.+)\+(\d)`)
+var replacedDash = lazy.Regexp(`^(?:1\+)?(.+)\+(\d)`)
 
 // unsignedVersion returns the version of source that a signed package was made from, given the
 // signed package's binary and source versions.
 func (f *Feed) unsignedVersion(source, binary, own string) string {
 	if !strings.Contains(binary, "-") { // 1+2.06+13+deb12u2 is from 2.06-13+deb12u2
-		return replacedDash.ReplaceAllString(own, "$1-$2")
+		return replacedDash().ReplaceAllString(own, "$1-$2")
 	}
 	// 1.187.6+2.06-2ubuntu14.4 is from 2.06-2ubuntu14.4. This form cannot have the epoch.
 	version, appended := strings.CutPrefix(binary, own+"+")

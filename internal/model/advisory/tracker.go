@@ -5,9 +5,9 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"regexp"
 	"time"
 
+	"github.com/afloat-project/afloat/internal/base/lazy"
 	"github.com/afloat-project/afloat/internal/model/packages"
 )
 
@@ -34,7 +34,7 @@ type trackerEntry struct {
 }
 
 // firstObject matches JSON whose first member is an object, and captures that member's name.
-var firstObject = regexp.MustCompile(`^\s*\{\s*"([^"]*)"\s*:\s*\{`)
+var firstObject = lazy.Regexp(`^\s*\{\s*"([^"]*)"\s*:\s*\{`)
 
 // AddJSON reads Debian's tracker, OSV records or CISA's list. The tracker has no date of its own, so it gets date.
 func (b *Builder) AddJSON(r io.Reader, date time.Time) error {
@@ -43,10 +43,10 @@ func (b *Builder) AddJSON(r io.Reader, date time.Time) error {
 		return err
 	}
 	head, _ := in.Peek(1024) // the decoder meets a read error again
-	if catalogField.Match(head) {
+	if catalogField().Match(head) {
 		return b.addExploited(in)
 	}
-	if m := firstObject.FindSubmatch(head); m != nil && string(m[1]) != "database_specific" {
+	if m := firstObject().FindSubmatch(head); m != nil && string(m[1]) != "database_specific" {
 		return b.addTracker(in, date)
 	}
 	return b.addOSVRecords(in)

@@ -9,27 +9,27 @@ package cve
 import (
 	"cmp"
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/afloat-project/afloat/internal/base/humanize"
+	"github.com/afloat-project/afloat/internal/base/lazy"
 	"github.com/afloat-project/afloat/internal/base/nearest"
 )
 
 // ID is CVE-2026-46333.
 type ID string
 
-var idPattern = regexp.MustCompile(`^CVE-[0-9]{4}-[0-9]{4,10}$`)
+var idPattern = lazy.Regexp(`^CVE-[0-9]{4}-[0-9]{4,10}$`)
 
 // ParseID refuses what is no CVE's id.
 func ParseID(s string) (ID, error) {
 	id := strings.ToUpper(strings.TrimSpace(s))
-	if plain := nearest.Hyphens(id); plain != id && idPattern.MatchString(plain) {
+	if plain := nearest.Hyphens(id); plain != id && idPattern().MatchString(plain) {
 		return "", fmt.Errorf("invalid CVE ID %q: it has dashes in place of hyphens; %s", s, nearest.Hint(plain))
 	}
-	if !idPattern.MatchString(id) {
+	if !idPattern().MatchString(id) {
 		return "", fmt.Errorf("invalid CVE ID %q: expected the form CVE-2026-46333", s)
 	}
 	return ID(id), nil

@@ -1,9 +1,9 @@
 package cve
 
 import (
-	"regexp"
 	"slices"
 
+	"github.com/afloat-project/afloat/internal/base/lazy"
 	"github.com/afloat-project/afloat/internal/model/kernel"
 )
 
@@ -90,7 +90,7 @@ func (r Record) atLeast(v Version) Standing {
 func seriesOf(release string) Version {
 	v := numbersOf(release).Series()
 	switch {
-	case !candidate.MatchString(release):
+	case !candidate().MatchString(release):
 		return v
 	case v.Minor == 0:
 		return Version{}
@@ -99,7 +99,7 @@ func seriesOf(release string) Version {
 }
 
 // candidate is in the release of a release candidate, which has all of the series before it.
-var candidate = regexp.MustCompile(`[-~.]rc[0-9]`)
+var candidate = lazy.Regexp(`[-~.]rc[0-9]`)
 
 func numbersOf(release string) Version {
 	numbers := release

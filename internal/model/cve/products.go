@@ -1,10 +1,10 @@
 package cve
 
 import (
-	"regexp"
 	"slices"
 	"strings"
 
+	"github.com/afloat-project/afloat/internal/base/lazy"
 	"github.com/afloat-project/afloat/internal/model/kernel"
 )
 
@@ -12,7 +12,7 @@ import (
 // binary package. So a statement names the binary packages that Debian builds from the source "linux".
 
 // debianRelease splits a kernel release into its ABI (6.1.0-47 or 6.12.48+deb13), series and flavour.
-var debianRelease = regexp.MustCompile(`^(([0-9]+\.[0-9]+)[^-]*(?:-[0-9][^-]*)?)-(.+)$`)
+var debianRelease = lazy.Regexp(`^(([0-9]+\.[0-9]+)[^-]*(?:-[0-9][^-]*)?)-(.+)$`)
 
 // compilers maps a kernel series to the package that its headers depend on. Later series have none.
 var compilers = map[string]string{"5.10": "linux-compiler-gcc-10-x86", "6.1": "linux-compiler-gcc-12-x86"}
@@ -40,7 +40,7 @@ func ownProducts(id kernel.ID) []Product {
 // sharedProducts returns the packages that all flavours of a Debian package version have in common.
 func sharedProducts(id kernel.ID, version string) []Product {
 	names := []string{"linux", "linux-libc-dev", "linux-source", "linux-doc"}
-	if m := debianRelease.FindStringSubmatch(id.Release); m != nil {
+	if m := debianRelease().FindStringSubmatch(id.Release); m != nil {
 		abi, series := m[1], m[2]
 		names = append(names, "linux-headers-"+abi+"-common", "linux-headers-"+abi+"-common-rt", "linux-kbuild-"+series, "linux-kbuild-"+abi,
 			"linux-source-"+series, "linux-doc-"+series, "linux-config-"+series)

@@ -6,11 +6,12 @@ import (
 	"errors"
 	"io"
 	"maps"
-	"regexp"
 	"slices"
 	"strings"
 
 	deb "pault.ag/go/debian/version"
+
+	"github.com/afloat-project/afloat/internal/base/lazy"
 )
 
 // Series is what a distribution's changelog says of the CVEs in its kernels of one series,
@@ -50,12 +51,12 @@ func comparePackage(a, b string) int {
 }
 
 var (
-	changelogHead = regexp.MustCompile(`^linux[a-z0-9.-]* \(([0-9]+\.[0-9]+[^)]*)\)`)
-	changelogItem = regexp.MustCompile(`^ +[*-] `)
-	mentioned     = regexp.MustCompile(`CVE-[0-9]{4}-[0-9]{4,10}`)
-	bracketed     = regexp.MustCompile(`\([^()]*CVE-[^()]*\)`)
-	takesAway     = regexp.MustCompile(`(?i)^(drop|remove|disable|back out|undo) |\brevert`)
-	processors    = regexp.MustCompile(`^(\[[^\]]*\] *)+`)
+	changelogHead = lazy.Regexp(`^linux[a-z0-9.-]* \(([0-9]+\.[0-9]+[^)]*)\)`)
+	changelogItem = lazy.Regexp(`^ +[*-] `)
+	mentioned     = lazy.Regexp(`CVE-[0-9]{4}-[0-9]{4,10}`)
+	bracketed     = lazy.Regexp(`\([^()]*CVE-[^()]*\)`)
+	takesAway     = lazy.Regexp(`(?i)^(drop|remove|disable|back out|undo) |\brevert`)
+	processors    = lazy.Regexp(`^(\[[^\]]*\] *)+`)
 )
 
 // maxChangelog bounds a changelog, in bytes: Debian's has some 10 MB.
@@ -84,7 +85,7 @@ func (d *Data) ParseChangelog(r io.Reader) ([]*Series, error) {
 			s = &Series{Series: v.Series().String(), Changes: map[ID][]string{}}
 			series[v.Series()] = s
 		}
-		sign, text := "+", processors.ReplaceAllString(it.text, "")
+		sign, text := "+", processors().ReplaceAllString(it.text, "")
 		if reverted, ok := strings.CutPrefix(text, "Revert "); ok && titles[titleOf(text)] == "" { // else the fix is a revert
 			sign, text = "-", strings.Trim(reverted, `" `)
 		}
@@ -112,7 +113,7 @@ func (d *Data) ParseChangelog(r io.Reader) ([]*Series, error) {
 }
 
 func upstreamOf(pkg string) (Version, string, bool) {
-	m := debianVersion.FindStringSubmatch("Debian " + pkg)
+	m := debianVersion().FindStringSubmatch("Debian " + pkg)
 	if m == nil {
 		return Version{}, "", false
 	}
@@ -139,7 +140,7 @@ func TitleKey(s string) string { return strings.ToLower(strings.Join(strings.Fie
 
 // Mentioned are the CVEs whose names a text has.
 func Mentioned(text string) (out []ID) {
-	for _, id := range mentioned.FindAllString(text, -1) {
+	for _, id := range mentioned().FindAllString(text, -1) {
 		out = append(out, ID(id))
 	}
 	return out
@@ -149,11 +150,11 @@ func Mentioned(text string) (out []ID) {
 // brackets, as is Debian's custom, and takes nothing away.
 func brings(text string, r Record) bool {
 	return TitleKey(text) == TitleKey(r.Title) || titleOf(text) == TitleKey(r.Title) ||
-		!takesAway.MatchString(text) && !slices.Contains(Mentioned(bracketed.ReplaceAllString(text, "")), r.ID)
+		!takesAway().MatchString(text) && !slices.Contains(Mentioned(bracketed().ReplaceAllString(text, "")), r.ID)
 }
 
 // titleOf is the TitleKey of an entry without the CVEs that it names.
-func titleOf(text string) string { return TitleKey(bracketed.ReplaceAllString(text, "")) }
+func titleOf(text string) string { return TitleKey(bracketed().ReplaceAllString(text, "")) }
 
 // named are the CVEs that an entry is about.
 func named(text string, titles map[string]ID) []ID {
@@ -172,14 +173,14 @@ func readItems(r io.Reader) ([]item, error) {
 	in.Buffer(nil, 1<<20)
 	for in.Scan() {
 		line := in.Text()
-		if m := changelogHead.FindStringSubmatch(line); m != nil {
+		if m := changelogHead().FindStringSubmatch(line); m != nil {
 			pkg, open = m[1], false
 			continue
 		}
 		switch text := strings.TrimSpace(line); {
 		case text == "" || strings.HasPrefix(line, " -- ") || strings.HasPrefix(text, "https://"):
 			open = false
-		case changelogItem.MatchString(line):
+		case changelogItem().MatchString(line):
 			out, open = append(out, item{pkg, text[2:]}), true
 		case open:
 			out[len(out)-1].text += " " + text

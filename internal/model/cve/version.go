@@ -3,10 +3,10 @@ package cve
 import (
 	"cmp"
 	"fmt"
-	"regexp"
 	"strconv"
 	"strings"
 
+	"github.com/afloat-project/afloat/internal/base/lazy"
 	"github.com/afloat-project/afloat/internal/model/kernel"
 )
 
@@ -72,20 +72,20 @@ func (v Version) holds(o Version) bool {
 }
 
 // debianVersion finds the package version in what Debian's kernels print as uname -v.
-var debianVersion = regexp.MustCompile(`\bDebian (([0-9]+\.[0-9]+(?:\.[0-9]+)?)[-~+.0-9A-Za-z]*)`)
+var debianVersion = lazy.Regexp(`\bDebian (([0-9]+\.[0-9]+(?:\.[0-9]+)?)[-~+.0-9A-Za-z]*)`)
 
 // plainRelease is that of a kernel which was built from upstream's source as it is.
-var plainRelease = regexp.MustCompile(`^[0-9]+\.[0-9]+\.[0-9]+$`)
+var plainRelease = lazy.Regexp(`^[0-9]+\.[0-9]+\.[0-9]+$`)
 
 // Upstream is the version of upstream's that a kernel was made from, and that of its
 // package. It is false where the kernel does not say so: the numbers in the releases of
 // Ubuntu and RHEL are not upstream's, and a release candidate lacks fixes of its release.
 func Upstream(id kernel.ID) (v Version, pkg string, ok bool) {
-	if m := debianVersion.FindStringSubmatch(id.Version); m != nil {
+	if m := debianVersion().FindStringSubmatch(id.Version); m != nil {
 		v, err := ParseVersion(m[2])
 		return v, m[1], err == nil && !strings.Contains(m[1], "~rc")
 	}
-	if plainRelease.MatchString(id.Release) {
+	if plainRelease().MatchString(id.Release) {
 		v, err := ParseVersion(id.Release)
 		return v, "", err == nil
 	}

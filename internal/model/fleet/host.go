@@ -5,11 +5,11 @@ package fleet
 import (
 	"fmt"
 	"maps"
-	"regexp"
 	"slices"
 	"strings"
 
 	"github.com/afloat-project/afloat/internal/base/humanize"
+	"github.com/afloat-project/afloat/internal/base/lazy"
 )
 
 // HostID names one host for ever: a lower-case ULID given out at enrolment.
@@ -17,11 +17,11 @@ import (
 // and a token such as "*" would widen what a host may publish.
 type HostID string
 
-var hostIDPattern = regexp.MustCompile(`^[a-z0-9-]{1,63}$`)
+var hostIDPattern = lazy.Regexp(`^[a-z0-9-]{1,63}$`)
 
 // ParseHostID accepts only ids that are safe as a subject token.
 func ParseHostID(s string) (HostID, error) {
-	if !hostIDPattern.MatchString(s) {
+	if !hostIDPattern().MatchString(s) {
 		return "", fmt.Errorf("invalid host ID %q: expected 1 to 63 characters from a-z, 0-9 and -", s)
 	}
 	return HostID(s), nil

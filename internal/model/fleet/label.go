@@ -3,12 +3,13 @@ package fleet
 import (
 	"fmt"
 	"maps"
-	"regexp"
 	"slices"
+
+	"github.com/afloat-project/afloat/internal/base/lazy"
 )
 
 // share is a load such as 90%, which budgets read from a label and no selector needs to name.
-var share = regexp.MustCompile(`^[0-9]{1,3}(\.[0-9]{1,20})?%$`)
+var share = lazy.Regexp(`^[0-9]{1,3}(\.[0-9]{1,20})?%$`)
 
 // Check rejects labels that no selector could name. Apply it to labels that are about to be
 // bound, not to stored ones.
@@ -18,7 +19,7 @@ func (l Labels) Check() error {
 		if !keyPattern().MatchString(key) {
 			return fmt.Errorf("invalid label key %q: %s", key, rule)
 		}
-		if value := l[key]; !valuePattern().MatchString(value) && !share.MatchString(value) {
+		if value := l[key]; !valuePattern().MatchString(value) && !share().MatchString(value) {
 			return fmt.Errorf("invalid value %q for label %s: %s", value, key, rule)
 		}
 	}

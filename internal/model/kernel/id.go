@@ -7,9 +7,10 @@ package kernel
 import (
 	"errors"
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
+
+	"github.com/afloat-project/afloat/internal/base/lazy"
 )
 
 // ID is one exact kernel build as a running host can tell it. A release alone
@@ -66,26 +67,26 @@ func (id ID) Named(name string) bool {
 		return true
 	}
 	version := id.derivedPackageVersion()
-	return version != "" && (version == name || version == resigned.ReplaceAllString(name, ""))
+	return version != "" && (version == name || version == resigned().ReplaceAllString(name, ""))
 }
 
 var (
-	ubuntuABI    = regexp.MustCompile(`^[0-9.]+-[0-9]+`)
-	ubuntuUpload = regexp.MustCompile(`^#([0-9]\S*)-Ubuntu( |$)`)
-	resigned     = regexp.MustCompile(`\+[0-9]+$`) // a package of the same image with a new signature
-	rpmRelease   = regexp.MustCompile(`^(.+)\.(x86_64|aarch64)(\+\S+)?$`)
+	ubuntuABI    = lazy.Regexp(`^[0-9.]+-[0-9]+`)
+	ubuntuUpload = lazy.Regexp(`^#([0-9]\S*)-Ubuntu( |$)`)
+	resigned     = lazy.Regexp(`\+[0-9]+$`) // a package of the same image with a new signature
+	rpmRelease   = lazy.Regexp(`^(.+)\.(x86_64|aarch64)(\+\S+)?$`)
 )
 
 // derivedPackageVersion returns the package version of a kernel whose uname does not spell it out, or "".
 // Ubuntu splits 6.8.0-53.55 into the release 6.8.0-53-generic and the version #55-Ubuntu.
 // RHEL appends the architecture and the variant to make the release.
 func (id ID) derivedPackageVersion() string {
-	if upload := ubuntuUpload.FindStringSubmatch(id.Version); upload != nil {
-		if abi := ubuntuABI.FindString(id.Release); abi != "" {
+	if upload := ubuntuUpload().FindStringSubmatch(id.Version); upload != nil {
+		if abi := ubuntuABI().FindString(id.Release); abi != "" {
 			return abi + "." + upload[1]
 		}
 	}
-	if m := rpmRelease.FindStringSubmatch(id.Release); m != nil {
+	if m := rpmRelease().FindStringSubmatch(id.Release); m != nil {
 		return m[1]
 	}
 	return ""

@@ -3,9 +3,10 @@ package packages
 import (
 	"errors"
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
+
+	"github.com/afloat-project/afloat/internal/base/lazy"
 )
 
 // Then says what a host may do after an update to stop running replaced code.
@@ -32,11 +33,11 @@ type Order struct {
 	Only string
 }
 
-var orderPattern = regexp.MustCompile(`^(install|undo):([0-9a-f]{32}):(nothing|restart|restart-or-reboot|reboot)(?::([A-Za-z0-9_][A-Za-z0-9_.+,-]*))?$`)
+var orderPattern = lazy.Regexp(`^(install|undo):([0-9a-f]{32}):(nothing|restart|restart-or-reboot|reboot)(?::([A-Za-z0-9_][A-Za-z0-9_.+,-]*))?$`)
 
 // ParseOrder reads the result of Order.Encode.
 func ParseOrder(payload string) (Order, error) {
-	m := orderPattern.FindStringSubmatch(payload)
+	m := orderPattern().FindStringSubmatch(payload)
 	if m == nil || m[1] == "install" && m[4] != "" {
 		return Order{}, fmt.Errorf("invalid package order %q", payload)
 	}

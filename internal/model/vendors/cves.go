@@ -5,9 +5,10 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
-	"regexp"
 	"slices"
 	"strconv"
+
+	"github.com/afloat-project/afloat/internal/base/lazy"
 )
 
 // CVEs is a set of CVE IDs: the differences between the sorted IDs, as varints in base64. One level
@@ -20,10 +21,10 @@ const (
 	yearFactor = 100_000_000
 )
 
-var cveID = regexp.MustCompile(`(?i)CVE[-_]([0-9]{4})[-_]([0-9]{4,8})(?:[^0-9]|$)`)
+var cveID = lazy.Regexp(`(?i)CVE[-_]([0-9]{4})[-_]([0-9]{4,8})(?:[^0-9]|$)`)
 
 func numbers(text string) (all []uint64) {
-	for _, m := range cveID.FindAllStringSubmatch(text, -1) {
+	for _, m := range cveID().FindAllStringSubmatch(text, -1) {
 		year, _ := strconv.ParseUint(m[1], 10, 64) // the pattern has matched digits
 		n, _ := strconv.ParseUint(m[2], 10, 64)
 		all = append(all, year*yearFactor+n)

@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
-	"regexp"
 	"strconv"
 	"strings"
 	"sync"
@@ -14,6 +13,7 @@ import (
 	"github.com/nats-io/jwt/v2"
 	"github.com/nats-io/nats-server/v2/server"
 
+	"github.com/afloat-project/afloat/internal/base/lazy"
 	"github.com/afloat-project/afloat/internal/base/quota"
 	"github.com/afloat-project/afloat/internal/model/fleet"
 )
@@ -105,11 +105,11 @@ func (w *watch) host(cid uint64) fleet.HostID {
 
 // violationPattern reads a NATS log line. The quoted parts are what the client
 // calls itself: they are skipped, never believed.
-var violationPattern = regexp.MustCompile(
+var violationPattern = lazy.Regexp(
 	`^(\S+) - [cw]id:(\d+)(?: - "(?:[^"\\]|\\.)*")* - (Publish Violation|Subscription Violation|authentication error)(?: Too Many Tokens)?(?: - )?(.*)$`)
 
 func parseViolation(line string) (violationLine, bool) {
-	m := violationPattern.FindStringSubmatch(line)
+	m := violationPattern().FindStringSubmatch(line)
 	if m == nil {
 		return violationLine{}, false
 	}

@@ -4,28 +4,28 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
 
+	"github.com/afloat-project/afloat/internal/base/lazy"
 	"github.com/afloat-project/afloat/internal/base/reason"
 	"github.com/afloat-project/afloat/internal/host/boot"
 	"github.com/afloat-project/afloat/internal/host/pkgmgr"
 )
 
 var (
-	lockError  = regexp.MustCompile(`(?m)^(?:E|dpkg): .*(?:(?:get|acquire) .*\block\b|lock was locked|locked by another).*`)
-	dpkgError  = regexp.MustCompile(`(?m)^dpkg: error processing (?:package |archive )?(?:\S*/(?:\d+-)?)?([^\s_]+)\S* \(.*\n\s*(.*)`)
-	unmetError = regexp.MustCompile(`unmet dependencies:\n\s*(.*)`)
-	aptError   = regexp.MustCompile(`(?m)^E: (.*)`)
+	lockError  = lazy.Regexp(`(?m)^(?:E|dpkg): .*(?:(?:get|acquire) .*\block\b|lock was locked|locked by another).*`)
+	dpkgError  = lazy.Regexp(`(?m)^dpkg: error processing (?:package |archive )?(?:\S*/(?:\d+-)?)?([^\s_]+)\S* \(.*\n\s*(.*)`)
+	unmetError = lazy.Regexp(`unmet dependencies:\n\s*(.*)`)
+	aptError   = lazy.Regexp(`(?m)^E: (.*)`)
 	// scriptError matches the causes in a dpkgError that are a package's script. Its group is the package.
-	scriptError = regexp.MustCompile(`(?:(\S+) package .*)?(?:script subprocess|subprocess .*script)`)
+	scriptError = lazy.Regexp(`(?:(\S+) package .*)?(?:script subprocess|subprocess .*script)`)
 	// debconfLock fails the script of every package that asks questions.
-	debconfLock = regexp.MustCompile(`(?m)^debconf: .* is locked by another process`)
+	debconfLock = lazy.Regexp(`(?m)^debconf: .* is locked by another process`)
 	// lateHookError is apt's message about a hook that runs after dpkg.
-	lateHookError = regexp.MustCompile(`(?m)^E: Problem executing scripts (DPkg|APT::Install)::Post-Invoke.*`)
+	lateHookError = lazy.Regexp(`(?m)^E: Problem executing scripts (DPkg|APT::Install)::Post-Invoke.*`)
 	// progress matches the lines that would push a script's messages out of the last lines.
-	progress = regexp.MustCompile(`^(\s*$|\(?Reading |Building |Get:|Selecting previously |Preparing to unpack |Unpacking |Setting up |Processing triggers )`)
+	progress = lazy.Regexp(`^(\s*$|\(?Reading |Building |Get:|Selecting previously |Preparing to unpack |Unpacking |Setting up |Processing triggers )`)
 )
 
 // explain replaces the error of apt or dpkg with the first cause in its output.
@@ -44,8 +44,8 @@ func blame(err error, except []string) error {
 		return err
 	}
 	var failed []string
-	for _, m := range dpkgError.FindAllStringSubmatch(pkgmgr.OutputOf(err), -1) {
-		script := scriptError.FindStringSubmatch(m[2])
+	for _, m := range dpkgError().FindAllStringSubmatch(pkgmgr.OutputOf(err), -1) {
+		script := scriptError().FindStringSubmatch(m[2])
 		if script == nil {
 			continue
 		}
@@ -72,22 +72,22 @@ func withoutArch(id string) string {
 }
 
 func cause(text string, err error) error {
-	if m := dpkgError.FindStringSubmatch(text); m != nil {
+	if m := dpkgError().FindStringSubmatch(text); m != nil {
 		if strings.Contains(text, "No space left on device") {
 			return pkgmgr.Refuse(reason.PackageNoSpace, "the disk became full while dpkg processed %s", m[1])
 		}
-		if debconfLock.MatchString(text) {
+		if debconfLock().MatchString(text) {
 			return pkgmgr.OfHost(fmt.Errorf("dpkg failed on %s, because another process has locked debconf's database", m[1]))
 		}
 		return fmt.Errorf("dpkg failed on %s: %s; see /var/log/apt/term.log", m[1], m[2])
 	}
-	if line := lockError.FindString(text); line != "" {
+	if line := lockError().FindString(text); line != "" {
 		return fmt.Errorf("%w: %s", boot.ErrForNow, strings.TrimPrefix(line, "E: "))
 	}
-	if m := unmetError.FindStringSubmatch(text); m != nil {
+	if m := unmetError().FindStringSubmatch(text); m != nil {
 		return fmt.Errorf("unmet dependency: %s", m[1])
 	}
-	if m := aptError.FindStringSubmatch(text); m != nil {
+	if m := aptError().FindStringSubmatch(text); m != nil {
 		return errors.New(strings.Join(strings.Fields(m[1]), " "))
 	}
 	return err
@@ -100,7 +100,7 @@ func onHold(id string) error {
 // withOutput appends the last lines that apt or dpkg printed to an error, each on a line of its own.
 func withOutput(err error) error {
 	const maxLines, maxLine = 20, 200
-	lines := slices.DeleteFunc(strings.Split(pkgmgr.OutputOf(err), "\n"), progress.MatchString)
+	lines := slices.DeleteFunc(strings.Split(pkgmgr.OutputOf(err), "\n"), progress().MatchString)
 	if len(lines) == 0 || errors.Is(err, boot.ErrForNow) {
 		return err
 	}

@@ -7,11 +7,11 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 	"time"
 
+	"github.com/afloat-project/afloat/internal/base/lazy"
 	"github.com/afloat-project/afloat/internal/base/reason"
 	"github.com/afloat-project/afloat/internal/base/safefile"
 	"github.com/afloat-project/afloat/internal/host/pkgmgr"
@@ -144,12 +144,12 @@ func (p *preparation) download(ctx context.Context, pkgs []packages.Package, fai
 	return ctx.Err()
 }
 
-var fetchError = regexp.MustCompile(`(?m)^E: (Failed to fetch (\S+).*)`)
+var fetchError = lazy.Regexp(`(?m)^E: (Failed to fetch (\S+).*)`)
 
 func (p *preparation) downloadTo(ctx context.Context, dir string, pkgs []packages.Package, failed map[packages.Package]error) {
 	_, err := p.apt(ctx, "env", append([]string{"--chdir=" + dir, "apt-get", "download"}, each(pkgs, exact)...)...)
 	causes := map[string]error{} // by package name
-	for _, match := range fetchError.FindAllStringSubmatch(pkgmgr.OutputOf(err), -1) {
+	for _, match := range fetchError().FindAllStringSubmatch(pkgmgr.OutputOf(err), -1) {
 		name, _, _ := strings.Cut(filepath.Base(strings.ReplaceAll(match[2], "%2b", "+")), "_")
 		causes[name] = errors.New(match[1])
 	}

@@ -157,9 +157,9 @@ func (m manager) apply(ctx context.Context, host database, o operation) (databas
 	}
 	out, failed := m.change(ctx, slices.Concat(offline, files, args)...)
 	failed = ignoring(failed, stuck)
-	if output := pkgmgr.OutputOf(failed); lateHookError.MatchString(output) && !dpkgError.MatchString(output) {
+	if output := pkgmgr.OutputOf(failed); lateHookError().MatchString(output) && !dpkgError().MatchString(output) {
 		if m.Log != nil { // dpkg's database decides below
-			m.Log.Warn("a hook of apt has failed after dpkg", "err", lateHookError.FindString(output))
+			m.Log.Warn("a hook of apt has failed after dpkg", "err", lateHookError().FindString(output))
 		}
 		failed = m.markAdded(ctx, o)
 	}

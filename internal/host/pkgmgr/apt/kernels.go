@@ -3,10 +3,10 @@ package apt
 import (
 	"bytes"
 	"context"
-	"regexp"
 	"slices"
 	"strings"
 
+	"github.com/afloat-project/afloat/internal/base/lazy"
 	"github.com/afloat-project/afloat/internal/base/safefile"
 	"github.com/afloat-project/afloat/internal/host/pkgmgr"
 	"github.com/afloat-project/afloat/internal/model/kernel"
@@ -15,11 +15,11 @@ import (
 
 // kernelPackage matches what apt calls a versioned kernel package. A meta package has no full version
 // in its name. The group is the version that the flavours of one build share, such as 6.1.0-18.
-var kernelPackage = regexp.MustCompile(`^(?:linux(?:-.*?)?|.*-modules|.*-kernel)-(\d+\.\d+\.\d+(?:-\d+)?)(?:[-+.].*)?$`)
+var kernelPackage = lazy.Regexp(`^(?:linux(?:-.*?)?|.*-modules|.*-kernel)-(\d+\.\d+\.\d+(?:-\d+)?)(?:[-+.].*)?$`)
 
 // buildOf returns the kernel build that a package belongs to, or "".
 func buildOf(name string) string {
-	if match := kernelPackage.FindStringSubmatch(name); match != nil {
+	if match := kernelPackage().FindStringSubmatch(name); match != nil {
 		return match[1]
 	}
 	return ""

@@ -6,10 +6,10 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"regexp"
 	"slices"
 	"strings"
 
+	"github.com/afloat-project/afloat/internal/base/lazy"
 	"github.com/afloat-project/afloat/internal/host/boot"
 	"github.com/afloat-project/afloat/internal/host/pkgmgr"
 	"github.com/afloat-project/afloat/internal/model/kernel"
@@ -45,7 +45,7 @@ func (k kernels) Find(ctx context.Context, name, running string) (p boot.Package
 	return p, err
 }
 
-var kernelModule = regexp.MustCompile(`(?m)\.ko(\.[a-z]+)?$`)
+var kernelModule = lazy.Regexp(`(?m)\.ko(\.[a-z]+)?$`)
 
 // Missing counts only drivers, because the headers of an installed kernel may have left the archive.
 func (k kernels) Missing(ctx context.Context, release, running string) (p boot.Package, err error) {
@@ -60,7 +60,7 @@ func (k kernels) Missing(ctx context.Context, release, running string) (p boot.P
 			return p, fmt.Errorf("list the files of %s: %w", stem+running, err)
 		}
 		// Ubuntu links NVIDIA's modules on the host, so their package has no .ko file.
-		if kernelModule.MatchString(files) || strings.Contains(stem, "-modules-") {
+		if kernelModule().MatchString(files) || strings.Contains(stem, "-modules-") {
 			drivers = append(drivers, stem)
 		}
 	}
@@ -85,7 +85,7 @@ func (k kernels) refreshing(ctx context.Context, f func() error) error {
 	return err
 }
 
-func notFetched(err error) bool { return fetchError.MatchString(pkgmgr.OutputOf(err)) }
+func notFetched(err error) bool { return fetchError().MatchString(pkgmgr.OutputOf(err)) }
 
 // named reports whether name is a kernel's release, or its version if it has the running kernel's flavour.
 func named(p boot.Package, name, running string) bool {
@@ -220,7 +220,7 @@ func (k kernels) Check(ctx context.Context, p boot.Package) error {
 }
 
 // hookMessage matches the last line of a failed maintainer script, which names the kernel hook at fault.
-var hookMessage = regexp.MustCompile(`(?m)^(.{1,200}).*\ndpkg: error processing`)
+var hookMessage = lazy.Regexp(`(?m)^(.{1,200}).*\ndpkg: error processing`)
 
 // Install marks the packages as automatic, so that autoremove takes them once their kernel is old.
 // apt protects the running and the newest kernel by name patterns, so other kinds of name stay manual.
@@ -239,7 +239,7 @@ func (k kernels) Install(ctx context.Context, p boot.Package) error {
 	if err == nil && len(ids) > 0 {
 		_, err = k.apt(ctx, "apt-mark", append([]string{"auto"}, ids...)...)
 	}
-	switch hook := hookMessage.FindStringSubmatch(pkgmgr.OutputOf(err)); {
+	switch hook := hookMessage().FindStringSubmatch(pkgmgr.OutputOf(err)); {
 	case err == nil:
 		return nil
 	case notFetched(err):

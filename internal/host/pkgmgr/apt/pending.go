@@ -124,7 +124,7 @@ func (m manager) fullUpgrade(ctx context.Context, host database) (upgrade, error
 func (m manager) widestUpgrade(ctx context.Context, options ...string) (simulation, error) {
 	options = append([]string{"-o", excludePhased}, options...)
 	s, err := m.simulate(ctx, append([]string{"dist-upgrade"}, options...)...)
-	if resolverError.MatchString(pkgmgr.OutputOf(err)) {
+	if resolverError().MatchString(pkgmgr.OutputOf(err)) {
 		return m.simulate(ctx, append([]string{"upgrade", "--with-new-pkgs"}, options...)...)
 	}
 	return s, err

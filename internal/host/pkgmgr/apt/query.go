@@ -4,12 +4,12 @@ import (
 	"context"
 	"fmt"
 	"maps"
-	"regexp"
 	"runtime"
 	"slices"
 	"strconv"
 	"strings"
 
+	"github.com/afloat-project/afloat/internal/base/lazy"
 	"github.com/afloat-project/afloat/internal/model/packages"
 )
 
@@ -124,9 +124,9 @@ func sorted(steps map[string]step) (pkgs []packages.Package) {
 	return pkgs
 }
 
-var keptBack = regexp.MustCompile(`(?m)^The following packages have been kept back:\n((?:  .*\n)+)`)
+var keptBack = lazy.Regexp(`(?m)^The following packages have been kept back:\n((?:  .*\n)+)`)
 
-var instLine = regexp.MustCompile(`^Inst ([^\s:]+)\S* (?:\[\S+\] )?\((\S+) (.*?) ?\[([a-z0-9-]+)\]\)`)
+var instLine = lazy.Regexp(`^Inst ([^\s:]+)\S* (?:\[\S+\] )?\((\S+) (.*?) ?\[([a-z0-9-]+)\]\)`)
 
 func (m manager) simulate(ctx context.Context, args ...string) (simulation, error) {
 	s := simulation{install: map[string]step{}}
@@ -134,13 +134,13 @@ func (m manager) simulate(ctx context.Context, args ...string) (simulation, erro
 	if err != nil {
 		return s, err
 	}
-	if match := keptBack.FindStringSubmatch(out); match != nil {
+	if match := keptBack().FindStringSubmatch(out); match != nil {
 		s.kept = strings.Fields(match[1])
 	}
 	for line := range strings.Lines(out) {
 		switch f := strings.Fields(line); {
 		case strings.HasPrefix(line, "Inst "):
-			match := instLine.FindStringSubmatch(line)
+			match := instLine().FindStringSubmatch(line)
 			if match == nil {
 				return s, fmt.Errorf("unexpected output of apt-get: %.200q", line)
 			}
@@ -174,7 +174,7 @@ func (p policy) allows(version string) bool {
 	return priority > 0 && priority >= p.versions[p.candidate].priority
 }
 
-var versionLine = regexp.MustCompile(`^ (?:\*\*\*|   ) (\S+) (-?\d+)\b`)
+var versionLine = lazy.Regexp(`^ (?:\*\*\*|   ) (\S+) (-?\d+)\b`)
 
 // policies returns the policies of packages, by id.
 func (m manager) policies(ctx context.Context, ids []string) (map[string]policy, error) {
@@ -189,7 +189,7 @@ func (m manager) policies(ctx context.Context, ids []string) (map[string]policy,
 	var id, version string
 	for line := range strings.Lines(out) {
 		f := strings.Fields(line)
-		match := versionLine.FindStringSubmatch(line)
+		match := versionLine().FindStringSubmatch(line)
 		switch {
 		case len(f) == 1 && line[0] != ' ':
 			id = strings.TrimSuffix(f[0], ":")

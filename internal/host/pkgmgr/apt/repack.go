@@ -13,12 +13,12 @@ import (
 	"maps"
 	"os"
 	"path"
-	"regexp"
 	"slices"
 	"strings"
 	"syscall"
 	"time"
 
+	"github.com/afloat-project/afloat/internal/base/lazy"
 	"github.com/afloat-project/afloat/internal/base/safefile"
 	"github.com/afloat-project/afloat/internal/model/packages"
 )
@@ -27,9 +27,9 @@ const maxControlFile = 8 << 20
 
 var (
 	// statusFields are the fields of dpkg's database that a package's control file must not have.
-	statusFields = regexp.MustCompile(`(?m)^(Status|Conffiles|Config-Version|Triggers-Pending|Triggers-Awaited):.*\n( .*\n)*`)
-	conffileLine = regexp.MustCompile(`(?m)^ (/.*) ([0-9a-f]{32}|newconffile)((?: obsolete| remove-on-upgrade)*)$`)
-	divertedLine = regexp.MustCompile(`^(?:locally diverted|diverted by \S+) to: (.*)`)
+	statusFields = lazy.Regexp(`(?m)^(Status|Conffiles|Config-Version|Triggers-Pending|Triggers-Awaited):.*\n( .*\n)*`)
+	conffileLine = lazy.Regexp(`(?m)^ (/.*) ([0-9a-f]{32}|newconffile)((?: obsolete| remove-on-upgrade)*)$`)
+	divertedLine = lazy.Regexp(`^(?:locally diverted|diverted by \S+) to: (.*)`)
 )
 
 // controlFiles returns the paths of an installed package's scripts and other control files, by name.
@@ -64,7 +64,7 @@ func (m manager) repack(ctx context.Context, out *os.File, p packages.Package) e
 		return err
 	}
 	err = arMember(out, "control.tar.gz", func(w *tar.Writer) error {
-		err := errors.Join(addText(w, "/control", statusFields.ReplaceAllString(status, "")), addText(w, "/conffiles", c.conffiles))
+		err := errors.Join(addText(w, "/control", statusFields().ReplaceAllString(status, "")), addText(w, "/conffiles", c.conffiles))
 		for _, name := range slices.Sorted(maps.Keys(control)) {
 			err = errors.Join(err, addFile(w, "/"+name, control[name], os.Stat, map[[2]uint64]string{}))
 		}
@@ -90,7 +90,7 @@ func (m manager) contentsOf(listing, status string) (contents, error) {
 	var files []string
 	source, parents := map[string]string{}, map[string]bool{}
 	for line := range strings.SplitSeq(listing, "\n") {
-		if diverted := divertedLine.FindStringSubmatch(line); diverted != nil && len(files) > 0 {
+		if diverted := divertedLine().FindStringSubmatch(line); diverted != nil && len(files) > 0 {
 			source[files[len(files)-1]] = m.Path(diverted[1])
 		} else if strings.HasPrefix(line, "/") && line != "/." {
 			files, source[line], parents[path.Dir(line)] = append(files, line), m.Path(line), true
@@ -98,7 +98,7 @@ func (m manager) contentsOf(listing, status string) (contents, error) {
 	}
 	var conffiles string
 	deleted := map[string]bool{}
-	for _, c := range conffileLine.FindAllStringSubmatch(strings.Join(statusFields.FindAllString(status, -1), ""), -1) {
+	for _, c := range conffileLine().FindAllStringSubmatch(strings.Join(statusFields().FindAllString(status, -1), ""), -1) {
 		sum, err := md5sum(source[c[1]])
 		switch {
 		case source[c[1]] == "" || c[3] != "" || err == nil && sum != c[2], errors.Is(err, safefile.ErrForeign):

@@ -5,10 +5,10 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"regexp"
 	"slices"
 	"strings"
 
+	"github.com/afloat-project/afloat/internal/base/lazy"
 	"github.com/afloat-project/afloat/internal/base/reason"
 	"github.com/afloat-project/afloat/internal/host/pkgmgr"
 	"github.com/afloat-project/afloat/internal/model/packages"
@@ -119,8 +119,8 @@ func (p *preparation) attempt(ctx context.Context, wanted []packages.Package, bl
 
 var (
 	// resolverError matches the errors of apt that concern the requested packages, and not the host.
-	resolverError = regexp.MustCompile(`(?i)unmet dependencies|broken packages|pkgProblemResolver|Unable to (satisfy|correct)|Held packages were changed|essential package|no installation candidate|Conflicts/Pre-Depends loop`)
-	unmetLine     = regexp.MustCompile(`(?m)^ (?:(\S+) :| +) (?:Pre)?(?:Depends|Breaks|Conflicts): (\S+)`)
+	resolverError = lazy.Regexp(`(?i)unmet dependencies|broken packages|pkgProblemResolver|Unable to (satisfy|correct)|Held packages were changed|essential package|no installation candidate|Conflicts/Pre-Depends loop`)
+	unmetLine     = lazy.Regexp(`(?m)^ (?:(\S+) :| +) (?:Pre)?(?:Depends|Breaks|Conflicts): (\S+)`)
 )
 
 // tryInstall simulates an installation. The error is a Refusal if apt cannot resolve it.
@@ -129,8 +129,8 @@ func (m manager) tryInstall(ctx context.Context, host database, pkgs []packages.
 	if ctx.Err() != nil {
 		return s, errors.Join(err, ctx.Err())
 	}
-	if output := pkgmgr.OutputOf(err); resolverError.MatchString(output) {
-		for _, match := range unmetLine.FindAllStringSubmatch(output, -1) {
+	if output := pkgmgr.OutputOf(err); resolverError().MatchString(output) {
+		for _, match := range unmetLine().FindAllStringSubmatch(output, -1) {
 			s.unmet = append(s.unmet, match[2], match[1])
 		}
 		err = pkgmgr.Refuse(reason.PackageUnresolved, "%v", err)

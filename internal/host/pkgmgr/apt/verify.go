@@ -20,7 +20,7 @@ import (
 func qualified(p packages.Package) string { return p.Name + ":" + p.Arch }
 
 // verifyLine matches a line of dpkg --verify, unless it is about a conffile.
-var verifyLine = regexp.MustCompile(`(?m)^(?:missing  |\S{9})   (/.*?)(?: \([A-Z][a-z /]+\))?$`)
+var verifyLine = lazy.Regexp(`(?m)^(?:missing  |\S{9})   (/.*?)(?: \([A-Z][a-z /]+\))?$`)
 
 // differing returns the files of installed packages that are missing or changed. It ignores
 // configuration files, and the paths that dpkg is told not to install.
@@ -34,7 +34,7 @@ func (m manager) differing(ctx context.Context, pkgs []packages.Package) ([]stri
 		return nil, fmt.Errorf("verify the installed files: %w", err)
 	}
 	var paths []string
-	for _, match := range verifyLine.FindAllStringSubmatch(out, -1) {
+	for _, match := range verifyLine().FindAllStringSubmatch(out, -1) {
 		paths = append(paths, match[1])
 	}
 	return slices.DeleteFunc(paths, m.excluded()), nil
@@ -61,7 +61,7 @@ func (m manager) replaceableByUsers(p packages.Package) bool {
 	return false
 }
 
-var filterLine = regexp.MustCompile(`(?m)^\s*path-(include|exclude)[=\s]\s*["']?(.*?)["']?\s*$`)
+var filterLine = lazy.Regexp(`(?m)^\s*path-(include|exclude)[=\s]\s*["']?(.*?)["']?\s*$`)
 
 // excluded returns a function that applies dpkg's path-exclude and path-include settings. The last match counts.
 func (m manager) excluded() func(path string) bool {
@@ -70,7 +70,7 @@ func (m manager) excluded() func(path string) bool {
 	parts, _ := filepath.Glob(m.Path("etc/dpkg/dpkg.cfg.d/*")) // the pattern is valid
 	for _, file := range append(parts, m.Path("etc/dpkg/dpkg.cfg")) {
 		text, _ := safefile.Bytes(file, maxControlFile) // without it, more files are compared
-		for _, match := range filterLine.FindAllStringSubmatch(string(text), -1) {
+		for _, match := range filterLine().FindAllStringSubmatch(string(text), -1) {
 			glob := strings.NewReplacer(`\*`, ".*", `\?`, ".", `\[!`, "[^", `\[`, "[", `\]`, "]").Replace(regexp.QuoteMeta(match[2]))
 			if pattern, err := regexp.Compile("^" + glob + "$"); err == nil {
 				patterns, excludes = append(patterns, pattern), append(excludes, match[1] == "exclude")
@@ -112,7 +112,7 @@ func covers(summary []string, file string) bool {
 }
 
 // contentsLine matches a line of dpkg-deb --contents, unless it is about a directory.
-var contentsLine = regexp.MustCompile(`(?m)^[^d\n].*? \d\d:\d\d (?:\./)?(.*?)(?: -> .*| link to .*)?$`)
+var contentsLine = lazy.Regexp(`(?m)^[^d\n].*? \d\d:\d\d (?:\./)?(.*?)(?: -> .*| link to .*)?$`)
 
 // shipped returns the files and links in a package file of the cache.
 func (m manager) shipped(ctx context.Context, file string) ([]string, error) {
@@ -121,7 +121,7 @@ func (m manager) shipped(ctx context.Context, file string) ([]string, error) {
 		return nil, fmt.Errorf("read %s: %w", file, err)
 	}
 	var paths []string
-	for _, match := range contentsLine.FindAllStringSubmatch(out, -1) {
+	for _, match := range contentsLine().FindAllStringSubmatch(out, -1) {
 		if name, err := strconv.Unquote(`"` + strings.ReplaceAll(match[1], `"`, `\"`) + `"`); err == nil { // tar escapes as C does
 			paths = append(paths, "/"+name)
 		}

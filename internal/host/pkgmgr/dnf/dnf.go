@@ -7,10 +7,10 @@ package dnf
 
 import (
 	"context"
-	"regexp"
 	"slices"
 
 	"github.com/afloat-project/afloat/internal/base/input"
+	"github.com/afloat-project/afloat/internal/base/lazy"
 	"github.com/afloat-project/afloat/internal/base/safefile"
 	"github.com/afloat-project/afloat/internal/host/pkgmgr"
 )
@@ -38,7 +38,7 @@ func (m manager) dnf(ctx context.Context, args ...string) (string, error) {
 // Run runs dnf with the host's settings unchanged. The error names the first cause in its output.
 func Run(ctx context.Context, o pkgmgr.Options, args ...string) (string, error) {
 	out, err := o.Run(ctx, "dnf", args...)
-	out = filterNotice.ReplaceAllString(out, "")
+	out = filterNotice().ReplaceAllString(out, "")
 	return out, manager{o}.explain(out, err)
 }
 
@@ -57,12 +57,12 @@ func (m manager) Refresh(ctx context.Context) error {
 
 func (m manager) Prune(keep ...pkgmgr.Transaction) error { return m.Cache.Prune(keep...) }
 
-var appliesUpdates = regexp.MustCompile(`(?mi)^apply_updates\s*=\s*(yes|true|on|1)\s*$`)
+var appliesUpdates = lazy.Regexp(`(?mi)^apply_updates\s*=\s*(yes|true|on|1)\s*$`)
 
 func (m manager) OtherUpdaters(ctx context.Context) []string {
 	applies := slices.ContainsFunc([]string{"etc/dnf/automatic.conf", "etc/dnf/dnf5-plugins/automatic.conf"}, func(name string) bool {
 		settings, _ := safefile.Bytes(m.Path(name), input.MaxSettings) // by default it only downloads
-		return appliesUpdates.Match(settings)
+		return appliesUpdates().Match(settings)
 	})
 	if m.Enabled(ctx, "dnf-automatic-install.timer") || applies && (m.Enabled(ctx, "dnf-automatic.timer") || m.Enabled(ctx, "dnf5-automatic.timer")) {
 		return []string{"dnf-automatic"}

@@ -5,11 +5,11 @@ import (
 	"context"
 	"errors"
 	"io/fs"
-	"regexp"
 	"slices"
 	"strings"
 
 	"github.com/afloat-project/afloat/internal/base/input"
+	"github.com/afloat-project/afloat/internal/base/lazy"
 	"github.com/afloat-project/afloat/internal/base/safefile"
 	"github.com/afloat-project/afloat/internal/model/packages"
 )
@@ -37,15 +37,15 @@ func dnf4() dialect {
 }
 
 var (
-	stepLine = regexp.MustCompile(`(?m)^---> Package (\S+)\.(\S+) (\S+) will be (.*)$`)
+	stepLine = lazy.Regexp(`(?m)^---> Package (\S+)\.(\S+) (\S+) will be (.*)$`)
 	// tableLine matches the name that starts a row of the table, or a package that the row obsoletes.
-	tableLine = regexp.MustCompile(`(?m)^ (\S+)|^ +replacing +(\S+)\.(\w+) (\S+)`)
+	tableLine = lazy.Regexp(`(?m)^ (\S+)|^ +replacing +(\S+)\.(\w+) (\S+)`)
 )
 
 // parseSteps reads the solver's steps, which unlike the table of dnf 4 are never wrapped.
 func parseSteps(out string, prompted bool) (s simulation, err error) {
 	// A plugin may start the solver again, which then prints all steps again.
-	steps := stepLine.FindAllStringSubmatch(out[max(0, strings.LastIndex(out, "--> Starting dependency resolution")):], -1)
+	steps := stepLine().FindAllStringSubmatch(out[max(0, strings.LastIndex(out, "--> Starting dependency resolution")):], -1)
 	if prompted && len(steps) == 0 && strings.Contains(out, "Total ") {
 		return s, errors.New("unexpected output of dnf: the transaction has no steps")
 	}
@@ -60,7 +60,7 @@ func parseSteps(out string, prompted bool) (s simulation, err error) {
 		}
 	}
 	var name string
-	for _, row := range tableLine.FindAllStringSubmatch(out, -1) {
+	for _, row := range tableLine().FindAllStringSubmatch(out, -1) {
 		if row[1] != "" {
 			name = row[1]
 		} else {
@@ -70,12 +70,12 @@ func parseSteps(out string, prompted bool) (s simulation, err error) {
 	return s, nil
 }
 
-var fixLine = regexp.MustCompile(`(?m)^(\S+) +(\w+)/Sec\. +(\S+)-([^-\s]+-[^-\s]+)\.(\w+)$`)
+var fixLine = lazy.Regexp(`(?m)^(\S+) +(\w+)/Sec\. +(\S+)-([^-\s]+-[^-\s]+)\.(\w+)$`)
 
 func advisories4(ctx context.Context, m manager) (map[string][]fix, error) {
 	options := slices.Concat([]string{"--security", "--cacheonly", "--quiet"}, m.dialect().unlocked)
 	listing, err := m.dnf(ctx, append([]string{"updateinfo", "list"}, options...)...)
-	lines := fixLine.FindAllStringSubmatch(listing, -1)
+	lines := fixLine().FindAllStringSubmatch(listing, -1)
 	if err != nil || len(lines) == 0 {
 		return nil, err
 	}

@@ -4,11 +4,11 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 
+	"github.com/afloat-project/afloat/internal/base/lazy"
 	"github.com/afloat-project/afloat/internal/model/packages"
 )
 
@@ -32,8 +32,8 @@ func dnf5() dialect {
 
 var (
 	// tableRow has the name, the architecture and the version. Without a terminal, dnf 5 neither wraps nor truncates them.
-	tableRow   = regexp.MustCompile(`^ (  replacing )?(\S+) +(\S+) +(\S+-\S+) `)
-	summaryRow = regexp.MustCompile(`(?m)^ (?:Installing|Upgrading|Downgrading|Removing|Replacing): +(\d+) package`)
+	tableRow   = lazy.Regexp(`^ (  replacing )?(\S+) +(\S+) +(\S+-\S+) `)
+	summaryRow = lazy.Regexp(`(?m)^ (?:Installing|Upgrading|Downgrading|Removing|Replacing): +(\d+) package`)
 )
 
 // parseTable reads the transaction table, and checks it against the summary below it.
@@ -43,7 +43,7 @@ func parseTable(out string, prompted bool) (s simulation, err error) {
 	var replaced []packages.Package
 	replaces := map[string][]packages.Package{}
 	for line := range strings.Lines(table) {
-		row := tableRow.FindStringSubmatch(line)
+		row := tableRow().FindStringSubmatch(line)
 		if row == nil {
 			if !strings.HasPrefix(line, " ") { // a heading, such as "Installing dependencies:"
 				action, _, _ = strings.Cut(strings.TrimRight(line, ":\n "), " ")
@@ -79,7 +79,7 @@ func parseTable(out string, prompted bool) (s simulation, err error) {
 		}
 	}
 	listed, total := len(s.install)+len(s.replace)+len(s.remove), 0
-	for _, row := range summaryRow.FindAllStringSubmatch(summary, -1) {
+	for _, row := range summaryRow().FindAllStringSubmatch(summary, -1) {
 		n, _ := strconv.Atoi(row[1]) // an absurd number fails the comparison
 		total += n
 	}
@@ -111,7 +111,7 @@ func listAdvisories(ctx context.Context, m manager, options ...string) (rows []a
 	return rows, nil
 }
 
-var nevraParts = regexp.MustCompile(`^(\S+)-([^-\s]+-[^-\s]+)\.(\w+)$`)
+var nevraParts = lazy.Regexp(`^(\S+)-([^-\s]+-[^-\s]+)\.(\w+)$`)
 
 func advisories5(ctx context.Context, m manager) (map[string][]fix, error) {
 	rows, err := listAdvisories(ctx, m)
@@ -130,7 +130,7 @@ func advisories5(ctx context.Context, m manager) (map[string][]fix, error) {
 	}
 	fixes := map[string][]fix{}
 	for _, row := range rows {
-		f := nevraParts.FindStringSubmatch(row.NEVRA)
+		f := nevraParts().FindStringSubmatch(row.NEVRA)
 		if f == nil {
 			return nil, fmt.Errorf("unexpected output of dnf advisory list: invalid package %.100q", row.NEVRA)
 		}

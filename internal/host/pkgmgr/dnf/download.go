@@ -5,10 +5,10 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 
+	"github.com/afloat-project/afloat/internal/base/lazy"
 	"github.com/afloat-project/afloat/internal/base/reason"
 	"github.com/afloat-project/afloat/internal/host/boot"
 	"github.com/afloat-project/afloat/internal/host/pkgmgr"
@@ -68,10 +68,10 @@ func (p *preparation) downloads() string { return p.Cache.Path(".download") }
 func (p *preparation) removeDownloads() { _ = os.RemoveAll(p.downloads()) } // Prune tries again
 
 var (
-	lockError  = regexp.MustCompile(`already locked|transaction lock`)
-	spaceError = regexp.MustCompile(`more space .*filesystem|No space left on device`)
+	lockError  = lazy.Regexp(`already locked|transaction lock`)
+	spaceError = lazy.Regexp(`more space .*filesystem|No space left on device`)
 	// answered means that a server was reached, so the failure may concern only one file.
-	answered = regexp.MustCompile(`Status code: \d+ for \S+\.rpm`)
+	answered = lazy.Regexp(`Status code: \d+ for \S+\.rpm`)
 )
 
 // download has a dnf command fetch and verify the packages, and copies them to the cache.
@@ -90,15 +90,15 @@ func (p *preparation) download(ctx context.Context, what string, pkgs []packages
 	switch text := pkgmgr.OutputOf(err); {
 	case err == nil:
 		return p.importDownloads(ctx, p.missing(pkgs))
-	case ctx.Err() != nil, lockError.MatchString(text):
+	case ctx.Err() != nil, lockError().MatchString(text):
 		return err
-	case spaceError.MatchString(text):
+	case spaceError().MatchString(text):
 		return pkgmgr.Refuse(reason.PackageNoSpace, "%v", err)
-	case fileConflict.MatchString(text): // dnf 5 tests the transaction
-		return pkgmgr.Refuse(reason.PackageUnresolved, "a file %s", fileConflict.FindString(text))
+	case fileConflict().MatchString(text): // dnf 5 tests the transaction
+		return pkgmgr.Refuse(reason.PackageUnresolved, "a file %s", fileConflict().FindString(text))
 	}
 	refusal := pkgmgr.Refuse(reason.PackageNotFetched, "%s: %s", what, strings.TrimPrefix(err.Error(), boot.ErrForNow.Error()+": "))
-	if errors.Is(err, boot.ErrForNow) && !answered.MatchString(pkgmgr.OutputOf(err)) {
+	if errors.Is(err, boot.ErrForNow) && !answered().MatchString(pkgmgr.OutputOf(err)) {
 		p.unreachable[strings.Join(p.repositories(p.missing(pkgs)), ",")] = refusal
 	}
 	return refusal

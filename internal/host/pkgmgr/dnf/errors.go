@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/afloat-project/afloat/internal/base/lazy"
 	"github.com/afloat-project/afloat/internal/host/boot"
 	"github.com/afloat-project/afloat/internal/host/pkgmgr"
 )
@@ -15,8 +16,8 @@ import (
 var (
 	errDeclined = errors.New("dnf stopped at its confirmation prompt")
 	// scriptError matches the messages of rpm (for a program and for Lua), dnf 4 and dnf 5. Each has the scriptlet, then the package.
-	scriptError = regexp.MustCompile(`(%[a-z]+)\((\S+?)-[^-\s]+-[^-\s)]+\)(?: scriptlet failed|"\]:)|Error in ([A-Z]+) scriptlet in rpm package (\S+)|[Ee]rror in (\S+) scriptlet: (\S+)-\d+:`)
-	onRemoval   = regexp.MustCompile(`(?i)un(trans|install)?$`)
+	scriptError = lazy.Regexp(`(%[a-z]+)\((\S+?)-[^-\s]+-[^-\s)]+\)(?: scriptlet failed|"\]:)|Error in ([A-Z]+) scriptlet in rpm package (\S+)|[Ee]rror in (\S+) scriptlet: (\S+)-\d+:`)
+	onRemoval   = lazy.Regexp(`(?i)un(trans|install)?$`)
 )
 
 // explain replaces the error of dnf or rpm with its cause.
@@ -33,11 +34,11 @@ func (m manager) explain(out string, err error) error {
 
 // Each expression has the messages of dnf 4, then those of dnf 5.
 var (
-	busyError  = regexp.MustCompile(`.*(already locked by \d+|can't create transaction lock|Failed to obtain rpm transaction lock).*`)
-	fetchError = regexp.MustCompile(`Error downloading packages:\s*.*|Failed to download (metadata|packages).*(\n +\S.*)?`)
+	busyError  = lazy.Regexp(`.*(already locked by \d+|can't create transaction lock|Failed to obtain rpm transaction lock).*`)
+	fetchError = lazy.Regexp(`Error downloading packages:\s*.*|Failed to download (metadata|packages).*(\n +\S.*)?`)
 	// These mean that the metadata is outdated, so waiting does not help.
-	goneError  = regexp.MustCompile(`Status code: (404|410)|checksum doesn't match|incorrect checksum`)
-	otherError = regexp.MustCompile(`Error: Transaction test error:\s+.*|.*(is not signed|[Pp]ublic key for .* is not installed|more space .*filesystem|nothing provides).*|Problem[ \d]*: .*(\n +- .*)?|Error: \S.*` +
+	goneError  = lazy.Regexp(`Status code: (404|410)|checksum doesn't match|incorrect checksum`)
+	otherError = lazy.Regexp(`Error: Transaction test error:\s+.*|.*(is not signed|[Pp]ublic key for .* is not installed|more space .*filesystem|nothing provides).*|Problem[ \d]*: .*(\n +- .*)?|Error: \S.*` +
 		`|you do not have any GPG public keys installed|Failed to resolve the transaction:\s*.*(\n +- .*)?|.*PGP check for package .*|Cache-only enabled but .*`)
 )
 
@@ -48,14 +49,14 @@ func cause(text string) error {
 		return strings.Join(strings.Fields(strings.TrimPrefix(r.FindString(text), "Error: ")), " ")
 	}
 	switch {
-	case busyError.MatchString(text):
-		return fmt.Errorf("%w: %s", boot.ErrForNow, find(busyError))
-	case fetchError.MatchString(text) && !goneError.MatchString(text):
-		return fmt.Errorf("%w: %s", boot.ErrForNow, find(fetchError))
-	case fetchError.MatchString(text):
-		return errors.New(find(fetchError))
-	case otherError.MatchString(text):
-		return errors.New(find(otherError))
+	case busyError().MatchString(text):
+		return fmt.Errorf("%w: %s", boot.ErrForNow, find(busyError()))
+	case fetchError().MatchString(text) && !goneError().MatchString(text):
+		return fmt.Errorf("%w: %s", boot.ErrForNow, find(fetchError()))
+	case fetchError().MatchString(text):
+		return errors.New(find(fetchError()))
+	case otherError().MatchString(text):
+		return errors.New(find(otherError()))
 	}
 	return nil
 }
@@ -65,8 +66,8 @@ func cause(text string) error {
 func (m manager) failedScript(text string) error {
 	var first error
 	var failed []string
-	for _, f := range scriptError.FindAllStringSubmatch(text, -1) {
-		if script := f[1] + f[3] + f[5]; !onRemoval.MatchString(script) {
+	for _, f := range scriptError().FindAllStringSubmatch(text, -1) {
+		if script := f[1] + f[3] + f[5]; !onRemoval().MatchString(script) {
 			name := f[2] + f[4] + f[6]
 			first = cmp.Or(first, fmt.Errorf("the %s scriptlet of %s failed; see %s", script, name, m.dialect().log))
 			failed = append(failed, name)
@@ -78,7 +79,7 @@ func (m manager) failedScript(text string) error {
 // passOverRemovalScripts reports whether scriptlets have failed, but only those of departing versions,
 // and logs a warning then. Failing would bring back the version that is at fault.
 func (m manager) passOverRemovalScripts(text string) bool {
-	failed := scriptError.FindAllString(text, 10)
+	failed := scriptError().FindAllString(text, 10)
 	if len(failed) == 0 || m.failedScript(text) != nil {
 		return false
 	}
@@ -106,21 +107,21 @@ func withOutput(err error) error {
 }
 
 var (
-	resolveError = regexp.MustCompile(`(?m)^ *Problem[ \d]*: |Unable to find a match|No match for argument|Failed to resolve the transaction`)
+	resolveError = lazy.Regexp(`(?m)^ *Problem[ \d]*: |Unable to find a match|No match for argument|Failed to resolve the transaction`)
 	// problemText is one problem of the solver: a line, and a list of the rules that lead to it.
-	problemText = regexp.MustCompile(`Problem[ \d]*: .*(\n +- .*)*`)
-	problemRule = regexp.MustCompile(`(?m)^(?:Problem[ \d]*:| +-) (.*)`)
-	genericRule = regexp.MustCompile(`^(cannot install the best|conflicting requests|problem with installed package)`)
+	problemText = lazy.Regexp(`Problem[ \d]*: .*(\n +- .*)*`)
+	problemRule = lazy.Regexp(`(?m)^(?:Problem[ \d]*:| +-) (.*)`)
+	genericRule = lazy.Regexp(`^(cannot install the best|conflicting requests|problem with installed package)`)
 )
 
 // unresolvable reports whether dnf failed because it cannot install the packages that it was asked for.
-func unresolvable(err error) bool { return resolveError.MatchString(pkgmgr.OutputOf(err)) }
+func unresolvable(err error) bool { return resolveError().MatchString(pkgmgr.OutputOf(err)) }
 
 // causeOf returns the rules of a solver's problem that say more than that there is one.
 func causeOf(problem string) string {
 	var causes []string
-	for _, rule := range problemRule.FindAllStringSubmatch(problem, -1) {
-		if !genericRule.MatchString(rule[1]) {
+	for _, rule := range problemRule().FindAllStringSubmatch(problem, -1) {
+		if !genericRule().MatchString(rule[1]) {
 			causes = append(causes, rule[1])
 		}
 	}

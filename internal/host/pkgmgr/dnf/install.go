@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/afloat-project/afloat/internal/base/input"
+	"github.com/afloat-project/afloat/internal/base/lazy"
 	"github.com/afloat-project/afloat/internal/base/safefile"
 	"github.com/afloat-project/afloat/internal/host/boot"
 	"github.com/afloat-project/afloat/internal/host/pkgmgr"
@@ -199,7 +200,7 @@ func (m manager) apply(ctx context.Context, host database, targets []target, rem
 		left = targets
 	}
 	// rpm keeps a version whose %preun has failed, beside the one that replaces it.
-	if len(left) > 0 && scriptError.MatchString(out) {
+	if len(left) > 0 && scriptError().MatchString(out) {
 		if replacing, beside, err = m.files(host, left, true); err != nil {
 			return err
 		}
@@ -222,11 +223,11 @@ func (m manager) unreached(ctx context.Context, targets []target) ([]target, err
 	return slices.DeleteFunc(slices.Clone(targets), func(t target) bool { return t.reached(host) }), nil
 }
 
-var fileConflict = regexp.MustCompile(`conflicts with file from package (\S+)`)
+var fileConflict = lazy.Regexp(`conflicts with file from package (\S+)`)
 
 // onlyConflictsWith reports whether rpm refused a transaction because of files that belong to the given packages.
 func onlyConflictsWith(out string, pkgs []packages.Package) bool {
-	conflicts, owners := fileConflict.FindAllStringSubmatch(out, -1), nevras(pkgs)
+	conflicts, owners := fileConflict().FindAllStringSubmatch(out, -1), nevras(pkgs)
 	return len(conflicts) > 0 && !slices.ContainsFunc(conflicts, func(f []string) bool { return !slices.Contains(owners, f[1]) })
 }
 
@@ -287,7 +288,7 @@ func (m manager) transact(ctx context.Context, commands string) (string, error) 
 	if m.passOverRemovalScripts(out) {
 		return out, nil
 	}
-	if err == nil && scriptError.MatchString(out) { // dnf 4 exits with 0 after most
+	if err == nil && scriptError().MatchString(out) { // dnf 4 exits with 0 after most
 		return out, pkgmgr.Failed(m.failedScript(out), out)
 	}
 	return out, m.explain(out, err)

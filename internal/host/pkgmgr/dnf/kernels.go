@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"github.com/afloat-project/afloat/internal/base/input"
+	"github.com/afloat-project/afloat/internal/base/lazy"
 	"github.com/afloat-project/afloat/internal/base/safefile"
 	"github.com/afloat-project/afloat/internal/host/boot"
 	"github.com/afloat-project/afloat/internal/host/pkgmgr"
@@ -51,13 +52,13 @@ func (m manager) RemoveOldKernels(ctx context.Context, keep []string) (removed [
 	return removed, nil
 }
 
-var limitSetting = regexp.MustCompile(`(?m)^installonly_limit[ \t]*=[ \t]*(\S*)`)
+var limitSetting = lazy.Regexp(`(?m)^installonly_limit[ \t]*=[ \t]*(\S*)`)
 
 // kernelLimit returns installonly_limit, or 0 if there is none.
 func (m manager) kernelLimit(ctx context.Context) (int, error) {
 	settings, err := m.dialect().settings(ctx, m)
 	limit := 3 // dnf's default
-	for _, setting := range limitSetting.FindAllStringSubmatch(settings, -1) {
+	for _, setting := range limitSetting().FindAllStringSubmatch(settings, -1) {
 		limit, _ = strconv.Atoi(setting[1]) // dnf also takes "<off>" and other text for 0
 	}
 	return max(0, limit), err
@@ -87,7 +88,7 @@ func (d database) release(p packages.Package) string {
 }
 
 // ofOneKernel matches the packages that are useless without the kernel that they require.
-var ofOneKernel = regexp.MustCompile(`^(kernel[0-9.]*($|-)|kmod-|kpatch-patch-)`)
+var ofOneKernel = lazy.Regexp(`^(kernel[0-9.]*($|-)|kmod-|kpatch-patch-)`)
 
 // removeKernel removes an image with its other packages, and reports whether it did.
 // It keeps a kernel that is locked or excluded, or that other software requires.
@@ -99,7 +100,7 @@ func (m manager) removeKernel(ctx context.Context, host database, image packages
 		return false, err
 	}
 	if !slices.Contains(s.remove, image) || slices.ContainsFunc(s.remove, func(p packages.Package) bool {
-		return !ofOneKernel.MatchString(p.Name) || m.lockedAt(p) || p != image && host.release(p) != ""
+		return !ofOneKernel().MatchString(p.Name) || m.lockedAt(p) || p != image && host.release(p) != ""
 	}) {
 		return false, nil
 	}

@@ -18,7 +18,7 @@ func TestRemoveOldKernels(t *testing.T) {
 	h.refresh("")
 	remove := func(limit, want string, keep ...string) {
 		t.Helper()
-		h.write("etc/dnf/dnf.conf", limitSetting.ReplaceAllString(h.read("etc/dnf/dnf.conf"), "installonly_limit="+limit))
+		h.write("etc/dnf/dnf.conf", limitSetting().ReplaceAllString(h.read("etc/dnf/dnf.conf"), "installonly_limit="+limit))
 		removed, err := h.RemoveOldKernels(t.Context(), keep)
 		h.must(err)
 		h.equal(strings.Join(removed, " "), want)

@@ -169,7 +169,7 @@ func (k kernels) installWith(ctx context.Context, p boot.Package, more ...string
 	if err == nil {
 		return nil
 	}
-	if fetchError.MatchString(err.Error()) { // the metadata is fresh, so the mirror is incomplete
+	if fetchError().MatchString(err.Error()) { // the metadata is fresh, so the mirror is incomplete
 		err = boot.ForNow(err)
 	}
 	return fmt.Errorf("install %s %s: %w", p.Name, p.Version, err)

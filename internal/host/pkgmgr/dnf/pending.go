@@ -4,10 +4,10 @@ import (
 	"context"
 	"fmt"
 	"maps"
-	"regexp"
 	"slices"
 	"strings"
 
+	"github.com/afloat-project/afloat/internal/base/lazy"
 	"github.com/afloat-project/afloat/internal/base/ordering"
 	"github.com/afloat-project/afloat/internal/base/reason"
 	"github.com/afloat-project/afloat/internal/host/pkgmgr"
@@ -147,7 +147,7 @@ func (u upgrades) obstacle(p, old packages.Package) (reason.Code, string) {
 	case slices.Contains(u.unheld.install, p):
 		return reason.PackageHeld, "excluded by the host (an exclude or a version lock)"
 	}
-	for _, problem := range problemText.FindAllString(u.problems, -1) {
+	for _, problem := range problemText().FindAllString(u.problems, -1) {
 		if strings.Contains(problem, " "+nevra(p)) || strings.Contains(problem, " "+nevra(old)) {
 			return reason.PackageUnresolved, causeOf(problem)
 		}
@@ -155,19 +155,19 @@ func (u upgrades) obstacle(p, old packages.Package) (reason.Code, string) {
 	return reason.PackageUnresolved, "dnf cannot resolve its dependencies"
 }
 
-var noCache = regexp.MustCompile(`Cache-only enabled but`)
+var noCache = lazy.Regexp(`Cache-only enabled but`)
 
 // checkLists returns ErrNoLists if no repository has metadata, and otherwise the error of the listing.
 // dnf finds no updates then, unless it must not skip a repository.
 func (m manager) checkLists(ctx context.Context, listing error) error {
-	if listing != nil && !noCache.MatchString(pkgmgr.OutputOf(listing)) {
+	if listing != nil && !noCache().MatchString(pkgmgr.OutputOf(listing)) {
 		return listing
 	}
 	out, err := m.dnf(ctx, slices.Concat(m.dialect().unlocked, []string{"repoquery", "--cacheonly", "--quiet", anyRepository, "--queryformat", "%{repoid}\n"})...)
 	switch {
 	case strings.TrimSpace(out) != "":
 		return listing
-	case err != nil && !noCache.MatchString(pkgmgr.OutputOf(err)):
+	case err != nil && !noCache().MatchString(pkgmgr.OutputOf(err)):
 		return err
 	}
 	return fmt.Errorf("%w: dnf has no metadata of any repository", pkgmgr.ErrNoLists)

@@ -151,7 +151,7 @@ func (p *preparation) resolve(ctx context.Context, wanted []packages.Package) ([
 	s, err := p.simulate(ctx, slices.Concat([]string{"install"}, nevras(wanted), p.hidden, p.withoutAdditions(ctx))...)
 	switch {
 	case unresolvable(err):
-		return nil, pkgmgr.Refuse(reason.PackageUnresolved, "%s", cmp.Or(causeOf(problemText.FindString(pkgmgr.OutputOf(err))), err.Error()))
+		return nil, pkgmgr.Refuse(reason.PackageUnresolved, "%s", cmp.Or(causeOf(problemText().FindString(pkgmgr.OutputOf(err))), err.Error()))
 	case err != nil:
 		return nil, err
 	case len(s.remove) > 0:

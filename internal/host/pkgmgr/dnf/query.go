@@ -5,11 +5,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 
+	"github.com/afloat-project/afloat/internal/base/lazy"
 	"github.com/afloat-project/afloat/internal/base/ordering"
 	"github.com/afloat-project/afloat/internal/host/pkgmgr"
 	"github.com/afloat-project/afloat/internal/model/packages"
@@ -43,11 +43,11 @@ func alike(p, q packages.Package) bool {
 // source is a source package. Its version has no epoch, because its binaries may have different ones.
 type source struct{ name, version string }
 
-var sourceFile = regexp.MustCompile(`^(.+)-([^-]+-[^-]+)\.(?:no)?src\.rpm$`)
+var sourceFile = lazy.Regexp(`^(.+)-([^-]+-[^-]+)\.(?:no)?src\.rpm$`)
 
 // sourceOf reads the name of a package's source RPM. A package without one is its own source.
 func sourceOf(p packages.Package, sourceRPM string) source {
-	if f := sourceFile.FindStringSubmatch(sourceRPM); f != nil {
+	if f := sourceFile().FindStringSubmatch(sourceRPM); f != nil {
 		return source{f[1], f[2]}
 	}
 	return source{p.Name, p.Version}
@@ -144,14 +144,14 @@ func (m manager) simulate(ctx context.Context, args ...string) (simulation, erro
 }
 
 // upgradeRow matches a row of "dnf check-update". dnf 4 wraps it after a long field.
-var upgradeRow = regexp.MustCompile(`(?m)^(\S+)\.(\w+)\s+(\S+-\S+)\s+\S+ *$`)
+var upgradeRow = lazy.Regexp(`(?m)^(\S+)\.(\w+)\s+(\S+-\S+)\s+\S+ *$`)
 
 // candidates returns the newest versions that excludes, version locks and repository priorities allow,
 // whether or not they resolve.
 func (m manager) candidates(ctx context.Context, options ...string) (pkgs []packages.Package, err error) {
 	out, err := m.dnf(ctx, slices.Concat([]string{"check-update", "--cacheonly", "--quiet"}, options)...)
 	table, _, more := strings.Cut(out, "Obsoleting ")
-	for _, row := range upgradeRow.FindAllStringSubmatch(table, -1) {
+	for _, row := range upgradeRow().FindAllStringSubmatch(table, -1) {
 		pkgs = append(pkgs, pkg(row[1], row[2], row[3]))
 	}
 	if len(pkgs) > 0 || more { // dnf then exits with 100

@@ -5,13 +5,13 @@ import (
 	"errors"
 	"fmt"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/afloat-project/afloat/internal/base/humanize"
 	"github.com/afloat-project/afloat/internal/base/input"
+	"github.com/afloat-project/afloat/internal/base/lazy"
 	"github.com/afloat-project/afloat/internal/base/safefile"
 	"github.com/afloat-project/afloat/internal/host/pkgmgr"
 	"github.com/afloat-project/afloat/internal/model/packages"
@@ -87,11 +87,11 @@ func (m manager) checkRHEL(ctx context.Context, now time.Time) error {
 }
 
 // contentPath matches the stream and the minor release in an address of Red Hat's CDN, Satellite or RHUI.
-var contentPath = regexp.MustCompile(`/content/(\w+)/rhel\d+/(?:rhui/)?\d+(?:\.(\d+))?/`)
+var contentPath = lazy.Regexp(`/content/(\w+)/rhel\d+/(?:rhui/)?\d+(?:\.(\d+))?/`)
 
 // lockedToMinorRelease reports whether all of Red Hat's addresses are those of a minor release in the
 // standard stream. Streams such as EUS get fixes for a locked release, and so does the last one, x.10.
 func lockedToMinorRelease(locations string) bool {
-	paths := contentPath.FindAllStringSubmatch(locations, -1)
+	paths := contentPath().FindAllStringSubmatch(locations, -1)
 	return len(paths) > 0 && !slices.ContainsFunc(paths, func(p []string) bool { return p[1] != "dist" || p[2] == "" || p[2] == "10" })
 }

@@ -3,11 +3,11 @@ package dnf
 import (
 	"context"
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
 
 	"github.com/afloat-project/afloat/internal/base/humanize"
+	"github.com/afloat-project/afloat/internal/base/lazy"
 	"github.com/afloat-project/afloat/internal/host/pkgmgr"
 	"github.com/afloat-project/afloat/internal/model/packages"
 )
@@ -23,7 +23,7 @@ func (d difference) content() bool {
 	return d.tests == "missing" || strings.ContainsAny(d.tests, "S5L")
 }
 
-var differenceLine = regexp.MustCompile(`(?m)^(missing|[.?A-Z5]{9}) +([a-z] )?(/.*)$`)
+var differenceLine = lazy.Regexp(`(?m)^(missing|[.?A-Z5]{9}) +([a-z] )?(/.*)$`)
 
 // verify returns how the files of installed packages differ from them, except for configuration and generated files.
 func (m manager) verify(ctx context.Context, pkgs []packages.Package, options ...string) (all []difference, err error) {
@@ -31,7 +31,7 @@ func (m manager) verify(ctx context.Context, pkgs []packages.Package, options ..
 		return nil, nil
 	}
 	out, err := m.Run(ctx, "rpm", slices.Concat([]string{"--verify", "--nodeps", "--noscripts"}, options, nevras(pkgs))...)
-	lines := differenceLine.FindAllStringSubmatch(out, -1)
+	lines := differenceLine().FindAllStringSubmatch(out, -1)
 	if err != nil && (len(lines) == 0 || ctx.Err() != nil) { // any difference makes rpm fail
 		return nil, fmt.Errorf("verify the installed files: %w", m.explain(out, err))
 	}
