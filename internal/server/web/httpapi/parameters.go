@@ -1,7 +1,6 @@
 package httpapi
 
 import (
-	"encoding/json"
 	"errors"
 	"fmt"
 	"maps"
@@ -12,24 +11,23 @@ import (
 	"strings"
 	"sync"
 
+	"go.yaml.in/yaml/v3"
+
+	"github.com/afloat-project/afloat/api"
 	"github.com/afloat-project/afloat/internal/base/nearest"
 )
 
 // queryParameters returns the query parameters of each route pattern, from the OpenAPI document.
 var queryParameters = sync.OnceValues(func() (map[string][]string, error) {
 	type parameter struct {
-		Ref      string `json:"$ref"`
+		Ref      string `yaml:"$ref"`
 		Name, In string
 	}
 	var document struct {
 		Paths      map[string]map[string]struct{ Parameters []parameter }
 		Components struct{ Parameters map[string]parameter }
 	}
-	text, err := openAPIJSON()
-	if err != nil {
-		return nil, err
-	}
-	if err := json.Unmarshal(text, &document); err != nil {
+	if err := yaml.Unmarshal([]byte(api.OpenAPI), &document); err != nil {
 		return nil, err
 	}
 	known := map[string][]string{}
