@@ -48,14 +48,23 @@ func invocations(line string) (calls [][]string) {
 	return calls
 }
 
-// find returns the command that the words name, and its arguments.
-func find(words []string, allowHidden bool) (*cobra.Command, []string, error) {
-	root := cli.New()
-	if words[0] == "afloat-agent" {
+// newProgram returns the command tree of afloat or afloat-agent.
+func newProgram(name string) (root *cobra.Command) {
+	if name == "afloat-agent" {
 		root = agentcmd.New(nil)
+	} else {
+		root = cli.New()
 	}
 	root.InitDefaultCompletionCmd()
 	root.InitDefaultHelpCmd()
+	return root
+}
+
+// sharedPrograms are for the checks of names. A tree remembers the flags that it has parsed, so other checks need a new one.
+var sharedPrograms = map[string]*cobra.Command{"afloat": newProgram("afloat"), "afloat-agent": newProgram("afloat-agent")}
+
+// find returns the command that the words name, and its arguments.
+func find(root *cobra.Command, words []string, allowHidden bool) (*cobra.Command, []string, error) {
 	cmd, args, _ := root.Find(words[1:]) // the next check also covers groups, for which Find gives no error
 	if cmd.HasAvailableSubCommands() && len(args) > 0 && commandName.MatchString(args[0]) {
 		return nil, nil, fmt.Errorf("%s has no command %q", cmd.CommandPath(), args[0])
@@ -72,7 +81,7 @@ func find(words []string, allowHidden bool) (*cobra.Command, []string, error) {
 
 // checkComplete parses a whole command line as the program does, without running it.
 func checkComplete(words []string, allowHidden bool) error {
-	cmd, args, err := find(words, allowHidden)
+	cmd, args, err := find(newProgram(words[0]), words, allowHidden)
 	if err != nil {
 		return err
 	}
@@ -84,7 +93,7 @@ func checkComplete(words []string, allowHidden bool) error {
 
 // checkMention checks only the names of the command and its flags, because prose leaves out arguments.
 func checkMention(words []string, allowHidden bool) error {
-	cmd, args, err := find(words, allowHidden)
+	cmd, args, err := find(sharedPrograms[words[0]], words, allowHidden)
 	if err != nil {
 		return err
 	}

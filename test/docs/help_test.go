@@ -26,7 +26,7 @@ func helpProblems(cmd *cobra.Command) (problems []string) {
 	for line := range strings.Lines(strings.ReplaceAll(cmd.Example, "\\\n", " ")) {
 		problems = append(problems, checkLine(line, false, checkComplete)...)
 		for _, words := range invocations(line) {
-			if called, _, err := find(words, false); err == nil && strings.HasPrefix(called.CommandPath()+" ", cmd.CommandPath()+" ") {
+			if called, _, err := find(sharedPrograms[words[0]], words, false); err == nil && strings.HasPrefix(called.CommandPath()+" ", cmd.CommandPath()+" ") {
 				shown = true
 			}
 		}

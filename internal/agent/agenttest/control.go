@@ -1,8 +1,11 @@
 package agenttest
 
 import (
+	"bytes"
 	"context"
 	"errors"
+	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"time"
@@ -123,7 +126,13 @@ func (k *Kernel) Write(text string) error {
 // Follow delivers the kernel log of the present boot line by line until ctx ends: crash.Source.
 func (k *Kernel) Follow(ctx context.Context, each func(crash.Line)) error {
 	next, boot := 0, ""
-	for ctx.Err() == nil {
+	var seen []byte
+	for ; ctx.Err() == nil; _ = wait.Sleep(ctx, 20*time.Millisecond) {
+		stored := k.stored()
+		if stored != nil && bytes.Equal(stored, seen) {
+			continue
+		}
+		seen = stored
 		var lines []string
 		err := k.change(func(m *machine) error {
 			if m.boot() != boot {
@@ -139,7 +148,18 @@ func (k *Kernel) Follow(ctx context.Context, each func(crash.Line)) error {
 		for _, l := range lines {
 			each(crash.Dumped(l))
 		}
-		_ = wait.Sleep(ctx, 20*time.Millisecond)
 	}
 	return nil
+}
+
+// stored returns the kernel's file, which is much cheaper than decoding it. It returns nil if the file is
+// unreadable or out of date.
+func (k *Kernel) stored() []byte {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	data, err := os.ReadFile(filepath.Join(k.dir, "kernel.json"))
+	if err != nil || k.held != nil {
+		return nil
+	}
+	return data
 }

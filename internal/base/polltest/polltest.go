@@ -26,11 +26,14 @@ func Within(limit, interval time.Duration, done func() bool) bool {
 }
 
 // Eventually is Within with Limit and Interval. It pauses longer after a slow check, so that one
-// that runs a program does not take a whole core from the system under test.
+// that runs a program does not take a whole core from the system under test. The pause is
+// twice the check's time at first, and grows to eight times during a long wait.
 func Eventually(done func() bool) bool {
 	var took time.Duration
+	checks := 0
 	return Within(Limit, Interval, func() bool {
-		time.Sleep(min(2*took, time.Second))
+		checks++
+		time.Sleep(min(time.Duration(min(checks, 8))*took, time.Second))
 		start := time.Now()
 		defer func() { took = time.Since(start) }()
 		return done()

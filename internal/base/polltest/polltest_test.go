@@ -32,3 +32,14 @@ func TestEventuallyRestsAfterSlowChecks(t *testing.T) {
 		})
 	}
 }
+
+func TestEventuallyRestsLongerDuringALongWait(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const check = 10 * time.Millisecond
+		var starts []time.Time
+		Eventually(func() bool { starts = append(starts, time.Now()); time.Sleep(check); return len(starts) == 20 })
+		if got := starts[19].Sub(starts[18]) - check - Interval; got != 8*check {
+			t.Errorf("the last rest took %s, want %s", got, 8*check)
+		}
+	})
+}

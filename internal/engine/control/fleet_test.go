@@ -3,6 +3,7 @@ package control
 import (
 	"encoding/json"
 	"fmt"
+	"reflect"
 	"strings"
 	"time"
 
@@ -155,7 +156,11 @@ func (l *lab) turn() int {
 func (l *lab) decide() state.Record {
 	l.t.Helper()
 	rec := Decide(l.s, l.v, l.now)
-	if diff := cmp.Diff(Decide(l.s, &index.View{Inventory: l.v.Inventory}, l.now), rec); diff != "" {
+	fromScratch := Decide(l.s, &index.View{Inventory: l.v.Inventory}, l.now)
+	if reflect.DeepEqual(fromScratch, rec) { // much faster than cmp.Diff
+		return rec
+	}
+	if diff := cmp.Diff(fromScratch, rec); diff != "" {
 		l.t.Fatalf("at %s (-from scratch +incremental):\n%s", l.now, diff)
 	}
 	return rec
