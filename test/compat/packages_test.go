@@ -5,6 +5,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -121,6 +122,9 @@ func (w *world) continuePackages(agent programs) {
 	w.until("the set to be offered once it is allowed", func() bool { return w.offers("nginx.yaml", "nginx", "2bad") })
 }
 
+// firstWithProof is the first release whose agent proves a fault by itself, so that one rollout blocks the update.
+const firstWithProof = "e6623aac"
+
 // TestMixedPackageRollouts installs and reverts packages with a server and an agent of different ages.
 func TestMixedPackageRollouts(t *testing.T) {
 	if !full() {
@@ -129,7 +133,8 @@ func TestMixedPackageRollouts(t *testing.T) {
 	for _, release := range since(firstWithPackages) {
 		before, now := built(t, release), today(t)
 		t.Run(release+"/agents first", func(t *testing.T) { newWorld(t, before).playPackages(now, before, false) })
-		t.Run(release+"/server first", func(t *testing.T) { newWorld(t, now).playPackages(before, now, true) })
+		retries := !slices.Contains(since(firstWithProof), release)
+		t.Run(release+"/server first", func(t *testing.T) { newWorld(t, now).playPackages(before, now, retries) })
 	}
 }
 
