@@ -36,6 +36,8 @@ type Diagnostics struct {
 	// LegacySocketUsers is set on a server that was upgraded straight from release 0.2.0 or earlier, until it is tightened.
 	// The users of its unix socket need no second operator to revert, accept a need or approve a wave.
 	LegacySocketUsers bool `json:"legacy_socket_users,omitempty"`
+	// RevertDefault is what a pause or an abort without a choice does to a revert.
+	RevertDefault RevertChoice `json:"revert_default,omitempty"`
 }
 
 // CredentialLife is the lifetime of a join token or an API key.

@@ -2440,6 +2440,53 @@ paths:
           $ref: "#/components/responses/Refused"
         default:
           $ref: "#/components/responses/Error"
+  /v1/revert-default:
+    get:
+      operationId: getRevertDefault
+      tags:
+        - Server
+      summary: Get what a pause or an abort does to a revert by default
+      description: Needs the role viewer.
+      x-afloat-role: viewer
+      responses:
+        "200":
+          description: Success.
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/RevertDefault"
+        "400":
+          $ref: "#/components/responses/BadRequest"
+        "403":
+          $ref: "#/components/responses/Refused"
+        default:
+          $ref: "#/components/responses/Error"
+    put:
+      operationId: setRevertDefault
+      tags:
+        - Server
+      summary: Set what a pause or an abort does to a revert by default
+      description: It applies to all servers of a cluster. Each shard has its own setting. Needs the role admin. A key that is limited to some hosts cannot call it.
+      x-afloat-role: admin
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              $ref: "#/components/schemas/SetRevertDefaultRequest"
+      responses:
+        "200":
+          description: Success.
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/RevertDefault"
+        "400":
+          $ref: "#/components/responses/BadRequest"
+        "403":
+          $ref: "#/components/responses/Refused"
+        default:
+          $ref: "#/components/responses/Error"
   /v1/rollouts:
     get:
       operationId: listRollouts
@@ -2654,7 +2701,7 @@ paths:
       tags:
         - Rollouts
       summary: End a rollout and keep what it applied
-      description: Needs the role operator.
+      description: "`revert` says whether a revert that is under way is called off. If it is kept, a rollout that is `reverting` refuses the request. Needs the role operator."
       x-afloat-role: operator
       parameters:
         - $ref: "#/components/parameters/RolloutID"
@@ -2663,7 +2710,7 @@ paths:
         content:
           application/json:
             schema:
-              $ref: "#/components/schemas/ActionRequest"
+              $ref: "#/components/schemas/HaltRolloutRequest"
       responses:
         "200":
           description: Success.
@@ -2750,7 +2797,7 @@ paths:
       tags:
         - Rollouts
       summary: Pause a rollout
-      description: Needs the role operator.
+      description: "`revert` says whether a revert that is under way is paused too. If it is kept, a rollout that is `reverting` refuses the request. Needs the role operator."
       x-afloat-role: operator
       parameters:
         - $ref: "#/components/parameters/RolloutID"
@@ -2759,7 +2806,7 @@ paths:
         content:
           application/json:
             schema:
-              $ref: "#/components/schemas/ActionRequest"
+              $ref: "#/components/schemas/HaltRolloutRequest"
       responses:
         "200":
           description: Success.
@@ -4990,6 +5037,10 @@ components:
         downgrade_data:
           description: "`downgrade_data` lets hosts take a data store back to an earlier series, which may lose its data."
           type: boolean
+        revert:
+          description: "`revert` says what a pause or an abort does to a revert that is under way. Without it, the server's default applies. Servers up to release 0.3.1 refuse the field."
+          allOf:
+            - $ref: "#/components/schemas/RevertChoice"
     Cover:
       description: |-
         Cover is what protects a host from a CVE.
@@ -5432,6 +5483,10 @@ components:
         legacy_socket_users:
           description: "`legacy_socket_users` is set on a server that was upgraded straight from release 0.2.0 or earlier, until it is tightened. The users of its unix socket need no second operator to revert, accept a need or approve a wave."
           type: boolean
+        revert_default:
+          description: "`revert_default` is what a pause or an abort without a choice does to a revert."
+          allOf:
+            - $ref: "#/components/schemas/RevertChoice"
     Difference:
       description: Difference is a difference between the original and the patched object files.
       type: object
@@ -6313,6 +6368,17 @@ components:
             type: array
             items:
               type: string
+    HaltRolloutRequest:
+      description: HaltRolloutRequest is the optional body of a pause or an abort.
+      type: object
+      properties:
+        reason:
+          description: "`reason` is recorded in the audit log."
+          type: string
+        revert:
+          description: "`revert` says what becomes of a revert that is under way. Without it, the server's default applies."
+          allOf:
+            - $ref: "#/components/schemas/RevertChoice"
     HeldChange:
       description: HeldChange is what the gate holds in a rollout, and where else that is.
       type: object
@@ -9342,6 +9408,16 @@ components:
           type: integer
           format: int64
           minimum: 0
+    RevertChoice:
+      description: |-
+        RevertChoice says what a pause or an abort does to a revert that is under way.
+
+        - `"keep"`: the revert continues
+        - `"stop"`: the revert is paused or called off too
+      type: string
+      enum:
+        - keep
+        - stop
     RevertCost:
       description: RevertCost is what an undo of package updates does to the hosts.
       type: object
@@ -9370,6 +9446,16 @@ components:
           description: "`older_agents` is the number of hosts whose agent ignores failing checks after a revert, and downgrades data stores across series."
           type: integer
           format: int64
+    RevertDefault:
+      description: RevertDefault is what a server's pauses and aborts do to a revert, unless the request chooses.
+      type: object
+      required:
+        - revert
+      properties:
+        revert:
+          description: "`revert` starts as \"keep\" on a server that was upgraded straight from release 0.3.0 or earlier, and as \"stop\" on all others."
+          allOf:
+            - $ref: "#/components/schemas/RevertChoice"
     RevertPreview:
       description: RevertPreview is what the revert of a rollout would do now.
       type: object
@@ -9650,7 +9736,12 @@ components:
           description: "`good` is set if `state` is \"complete\", and the rollout is not `halted`."
           type: boolean
         acts:
-          description: "`acts` lists the verbs that the rollout accepts now."
+          description: "`acts` lists the verbs that the rollout accepts now, in a request that leaves its revert to the server's default."
+          type: array
+          items:
+            $ref: "#/components/schemas/RolloutVerb"
+        revert_acts:
+          description: "`revert_acts` lists the verbs that would stop its revert now, in a request with the choice \"stop\"."
           type: array
           items:
             $ref: "#/components/schemas/RolloutVerb"
@@ -9942,7 +10033,12 @@ components:
           description: "`good` is set if `state` is \"complete\", and the rollout is not `halted`."
           type: boolean
         acts:
-          description: "`acts` lists the verbs that the rollout accepts now."
+          description: "`acts` lists the verbs that the rollout accepts now, in a request that leaves its revert to the server's default."
+          type: array
+          items:
+            $ref: "#/components/schemas/RolloutVerb"
+        revert_acts:
+          description: "`revert_acts` lists the verbs that would stop its revert now, in a request with the choice \"stop\"."
           type: array
           items:
             $ref: "#/components/schemas/RolloutVerb"
@@ -10621,6 +10717,17 @@ components:
           type: string
         mode:
           $ref: "#/components/schemas/Mode"
+    SetRevertDefaultRequest:
+      description: SetRevertDefaultRequest changes a server's RevertDefault.
+      type: object
+      required:
+        - revert
+      properties:
+        revert:
+          $ref: "#/components/schemas/RevertChoice"
+        reason:
+          description: "`reason` is recorded in the audit log."
+          type: string
     Shard:
       description: Shard is a part of a fleet that has its own leader.
       type: object

@@ -33,6 +33,9 @@ const (
 // RolloutVerbs returns the verbs that change a rollout's state: all but VerbPromote and VerbRevertPackages.
 func RolloutVerbs() []RolloutVerb { return []RolloutVerb{VerbPause, VerbResume, VerbRevert, VerbAbort} }
 
+// Halts reports whether v is VerbPause or VerbAbort, which take a [RevertChoice].
+func (v RolloutVerb) Halts() bool { return v == VerbPause || v == VerbAbort }
+
 // ControlRolloutRequest pauses, resumes, aborts or reverts a rollout.
 type ControlRolloutRequest struct {
 	// ID is the rollout's ID or name.
@@ -46,6 +49,9 @@ type ControlRolloutRequest struct {
 	Urgent bool `json:"urgent,omitempty"`
 	// DowngradeData lets hosts take a data store back to an earlier series, which may lose its data.
 	DowngradeData bool `json:"downgrade_data,omitempty"`
+	// Revert says what a pause or an abort does to a revert that is under way. Without it, the server's default applies.
+	// Servers up to release 0.3.1 refuse the field.
+	Revert RevertChoice `json:"revert,omitempty"`
 }
 
 // PolicyCheck is the result of checking a valid policy against the fleet.
@@ -140,8 +146,10 @@ type Rollout struct {
 	Ended bool `json:"ended"`
 	// Good is set if State is "complete", and the rollout is not Halted.
 	Good bool `json:"good"`
-	// Acts lists the verbs that the rollout accepts now.
+	// Acts lists the verbs that the rollout accepts now, in a request that leaves its revert to the server's default.
 	Acts []RolloutVerb `json:"acts,omitempty"`
+	// RevertActs lists the verbs that would stop its revert now, in a request with the choice "stop".
+	RevertActs []RolloutVerb `json:"revert_acts,omitempty"`
 	// Stopped describes the emergency stop that is in effect, if any.
 	Stopped string `json:"stopped,omitempty"`
 	// StoppedAt is when the emergency stop was set, if one is in effect.

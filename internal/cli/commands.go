@@ -97,6 +97,7 @@ func mounts() []mount {
 		{path: "server keys", build: servercmd.NewKeys},
 		{path: "server rotate-keys", build: servercmd.NewRotateKeys},
 		{path: "server retire-keys", build: servercmd.NewRetireKeys},
+		{path: "server revert-default", build: servercmd.NewRevertDefault},
 		{path: "server netconsole", build: servercmd.NewNetconsole, old: "netconsole"},
 		{path: "backup", group: adminGroup, build: newBackupGroup},
 		{path: "backup create", build: servercmd.NewBackup},

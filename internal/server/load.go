@@ -16,6 +16,7 @@ import (
 	"github.com/afloat-project/afloat/internal/engine/state"
 	"github.com/afloat-project/afloat/internal/model/audit"
 	"github.com/afloat-project/afloat/internal/server/auditlog"
+	"github.com/afloat-project/afloat/internal/server/commands"
 	"github.com/afloat-project/afloat/internal/server/contact"
 	"github.com/afloat-project/afloat/internal/server/hosthistory"
 	"github.com/afloat-project/afloat/internal/server/identity"
@@ -35,6 +36,10 @@ func (s *Server) restore(ctx context.Context, lease *store.Lease) (err error) {
 		return err
 	}
 	if err := s.store.SettleTokens(ctx); err != nil {
+		return err
+	}
+	reverts, err := commands.LoadRevertSetting(ctx, s.store)
+	if err != nil {
 		return err
 	}
 	legacySocket, err := identity.LoadSocketRights(ctx, s.store, s.dir)
@@ -65,7 +70,7 @@ func (s *Server) restore(ctx context.Context, lease *store.Lease) (err error) {
 	if err := s.openServices(ctx); err != nil {
 		return err
 	}
-	s.openForOperators()
+	s.openForOperators(reverts)
 	return s.topology.Revoke(s.owner.hosts.RevokedKeys())
 }
 

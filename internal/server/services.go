@@ -83,7 +83,7 @@ func (s *Server) openServices(ctx context.Context) (err error) {
 }
 
 // openForOperators connects the subsystems that load nothing.
-func (s *Server) openForOperators() {
+func (s *Server) openForOperators(reverts *commands.RevertSetting) {
 	cfg := &s.cfg
 	s.Watcher = metrics.NewWatcher(metrics.WatcherConfig{
 		Loop: s.loop, Prometheus: cfg.Metrics, Alertmanager: cfg.Alerts, Unmanaged: cfg.Unmanaged, Reports: s.Reports,
@@ -95,7 +95,7 @@ func (s *Server) openForOperators() {
 	s.Service = query.New(query.Config{
 		Loop: s.Reader, Throttle: &s.Queries, Store: s.store, Recorder: s.recorder, Reports: s.Reports, History: s.History, Exposure: s.exposure,
 		Feeds: s.Feeds, CVEs: s.CVEs, HostAlerts: s.IdentityAlerts, ServerAlerts: serverAlerts, Keys: s.identity, Lease: s.lease, Topology: describedTopology{s.topology, s},
-		Edge: s.Edge, Brake: s.brake, Shard: cfg.Shard, Version: cfg.Version, Clock: s.clock, Log: s.log,
+		Edge: s.Edge, Brake: s.brake, RevertDefault: reverts.Choice, Shard: cfg.Shard, Version: cfg.Version, Clock: s.clock, Log: s.log,
 	})
 	s.Planner = preview.New(preview.Config{
 		Loop: s.Reader, Queries: s.Service, Watcher: s.Watcher, History: s.History, Brake: s.brake, Shard: cfg.Shard, Alone: cfg.Alone,
@@ -103,7 +103,7 @@ func (s *Server) openForOperators() {
 	})
 	s.Desk = commands.New(commands.Config{
 		Loop: s.loop, Submit: s.wish, Queries: s.Service, Planner: s.Planner, Identity: s.Manager, Bundles: s.BundleService,
-		Auditor: s.auditor, Alone: cfg.Alone, Clock: s.clock, Log: s.log,
+		Auditor: s.auditor, Reverts: reverts, Alone: cfg.Alone, Clock: s.clock, Log: s.log,
 	})
 	s.Registry = replace.NewRegistry(replace.RegistryConfig{Loop: s.loop, Identity: s.Manager, Topology: s.topology, Brake: s.brake, Auditor: s.auditor, Clock: s.clock})
 }

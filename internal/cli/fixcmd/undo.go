@@ -34,8 +34,8 @@ The version is then blocked on those hosts until you run "afloat unblock". A new
 version is installed as usual. With --select, other hosts keep it and keep getting it.
 An update that is too old to undo is blocked all the same.
 
-One healthy host of each peer group goes first, and must pass its checks. Use
-"afloat rollout pause", "resume" and "abort" to control the undo.
+One healthy host of each peer group goes first, and must pass its checks. To stop
+the undo, run "afloat rollout pause" or "abort" with --stop-revert.
 
 The command shows the plan, asks, and follows the progress. Repeating it shows
 the progress again, and interrupting it does not stop the undo.

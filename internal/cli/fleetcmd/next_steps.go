@@ -28,20 +28,23 @@ func nextCommands(d api.RolloutDetail) (lines []string) {
 
 func nextSteps(d api.RolloutDetail) []step {
 	do := func(verb, purpose string) step { return step{"afloat rollout " + verb + " " + d.ID, purpose} }
+	abort := func(choice api.RevertChoice, purpose string) step {
+		return step{haltCommand(d.Rollout, api.VerbAbort, choice), purpose}
+	}
 	code := reason.Code(d.Code)
 	switch {
 	case d.Stopped != "":
 		return []step{{"afloat resume --all", "lift the emergency stop"}}
 	case d.Can(api.VerbResume) && d.Undo != nil && d.Undo.Active && d.Undo.Stop != "":
-		return []step{do("resume", "continue the revert"), do("abort", "or call it off")}
+		return []step{do("resume", "continue the revert"), abort(api.RevertStop, "or call it off")}
 	case d.Can(api.VerbResume) && code == reason.RuleSecondPerson:
-		return []step{do("resume", "approve it, as another operator"), do("abort", "or cancel it")}
+		return []step{do("resume", "approve it, as another operator"), abort(api.RevertKeep, "or cancel it")}
 	case code == reason.RuleWaveApproval:
-		return []step{do("promote", "approve the next wave"), do("revert", "or take the change back"), do("abort", "or end it and keep the change")}
+		return []step{do("promote", "approve the next wave"), do("revert", "or take the change back"), abort(api.RevertKeep, "or end it and keep the change")}
 	case d.Can(api.VerbResume) && unblockFailed(d) != "":
 		return blockedSteps(d)
 	case d.Can(api.VerbResume) && code == reason.Operator:
-		return []step{do("resume", "continue"), do("revert", "or take the change back"), do("abort", "or end it and keep the change")}
+		return []step{do("resume", "continue"), do("revert", "or take the change back"), abort(api.RevertKeep, "or end it and keep the change")}
 	case d.Can(api.VerbResume):
 		return []step{inspection(d), do("revert", "if the change is the cause"), do("resume", "if it is not")}
 	case d.Fault != "":

@@ -48,16 +48,22 @@ const (
 start. To take the change back later, run "afloat rollout revert". A rollout that has
 finished keeps its state and counts, and stops taking late hosts.
 
-A revert that is under way is called off. The hosts that it has not reached keep
-the change, and the version stays blocked until you run "afloat unblock".`
+With --stop-revert, a revert that is under way is called off. The hosts that it has
+not reached keep the change, and the version stays blocked until you run "afloat
+unblock".` + keepRevertHelp
+	keepRevertHelp = `
+
+With --keep-revert, the revert continues. If the whole rollout is reverting, the
+command then changes nothing, and the exit code is 1. Without either flag, the
+server decides: see "afloat server revert-default".`
 	revertHelp = `End a rollout, and return its hosts to their previous state. The change is then
 blocked for new and running rollouts until you run "afloat unblock ROLLOUT".
 The command names the packages, the services that restart, the fixes that are lost,
 any data store, and the other rollouts and hosts that have the same version. To see
 them first, use --dry-run.
 
-One healthy host of each peer group goes first, and must pass its checks. Use
-"afloat rollout pause", "resume" and "abort" to control the revert.
+One healthy host of each peer group goes first, and must pass its checks. To stop
+the revert, run "afloat rollout pause" or "abort" with --stop-revert.
 
 A revert takes back only what this rollout applied. If hosts keep the change because
 another rollout applied it, the error names that rollout and the exit code is 1.
@@ -79,7 +85,8 @@ soaks and approvals. The command ends no other hold.`
 	pauseHelp = `Pause a rollout. No more hosts start until you run "afloat rollout resume".
 Hosts that have the change keep it.
 
-A revert that is under way is paused too, except on hosts that the change has broken.`
+With --stop-revert, a revert that is under way is paused too, except on hosts that
+the change has broken.` + keepRevertHelp
 	resumeHelp = `Resume a paused or held rollout. Resuming a hold accepts its cause, such as a
 crash, and the rollout continues despite it. Read "afloat rollout evidence" first.
 An update that is blocked stays blocked: to try it again, run "afloat unblock" first.
@@ -302,20 +309,30 @@ func newRolloutDo(socket *string, verb api.RolloutVerb, short, long string) *cob
 	cmd := &cobra.Command{Use: string(verb) + " ROLLOUT", Short: short, Long: long, Args: cobra.ExactArgs(1),
 		Example: fmt.Sprintf("  afloat rollout %[1]s r1\n  afloat rollout %[1]s r1 --reason \"see incident 4711\"", verb)}
 	cmd.Flags().StringVar(&reason, "reason", "", "reason to record in the audit log")
+	var revert revertFlags
+	if verb.Halts() {
+		revert.add(cmd)
+		cmd.Example += fmt.Sprintf("\n  afloat rollout %s r1 --stop-revert", verb)
+	}
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		choice, err := revert.choice(cmd)
+		if err != nil {
+			return err
+		}
 		promoted := "the soak has ended; the wave passes once its hosts have reported again"
 		if verb == api.VerbPromote && awaitsApproval(cmd, *socket, args[0]) {
 			promoted = "the wave is approved"
 		}
-		r, err := cmdutil.Dial(*socket).ControlRollout(cmd.Context(), api.ControlRolloutRequest{ID: args[0], Verb: verb, Reason: reason})
+		client := cmdutil.Dial(*socket)
+		r, err := client.ControlRollout(cmd.Context(), api.ControlRolloutRequest{ID: args[0], Verb: verb, Reason: reason, Revert: choice})
 		if err != nil {
-			return err
+			return explainOldServer(cmd, client, choice, err)
 		}
 		if err := output.Printf(cmd, r, "rollout %s is %s\n", r.ID, stateAndHalt(r)); err != nil {
 			return err
 		}
-		if r.Undo != nil && r.Undo.Stop != "" {
-			fmt.Fprintln(output.Messages(cmd), view.StopText(r.Undo))
+		if outcome := revertOutcome(r, verb); outcome != "" {
+			fmt.Fprintln(output.Messages(cmd), outcome)
 		}
 		switch verb {
 		case api.VerbPromote:
@@ -328,7 +345,7 @@ func newRolloutDo(socket *string, verb api.RolloutVerb, short, long string) *cob
 				fmt.Fprintf(output.Messages(cmd), "warning: %s; see \"afloat rollout status %s\"\n", text, r.ID)
 			}
 		case api.VerbAbort:
-			if err := keepers(cmd, cmdutil.Dial(*socket), r); err != nil {
+			if err := keepers(cmd, client, r); err != nil {
 				return err
 			}
 		}
@@ -372,7 +389,7 @@ func halted(cmd *cobra.Command, verb api.RolloutVerb, r api.Rollout) error {
 	if r.Stopped == "" {
 		return nil
 	}
-	if verb == api.VerbPause || verb == api.VerbAbort {
+	if verb.Halts() {
 		_, err := fmt.Fprintf(output.Messages(cmd), "%s\n%s\n", r.Stopped, liftStop)
 		return err
 	}

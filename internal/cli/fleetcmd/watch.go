@@ -105,7 +105,8 @@ func watch(cmd *cobra.Command, view display, c *api.Client, id string) error {
 	case errors.Is(context.Cause(ctx), errTimeout):
 		return cmdutil.WithHint(fmt.Errorf("rollout %s has not ended: %w", id, context.Cause(ctx)), `run "afloat rollout status %s"`, id)
 	case ctx.Err() != nil:
-		return cmdutil.WithHint(fmt.Errorf("stopped watching; rollout %s continues", id), `to end it, run "afloat rollout abort %s"`, id)
+		r.ID = cmp.Or(r.ID, id) // there may have been no answer yet
+		return cmdutil.WithHint(fmt.Errorf("stopped watching; rollout %s continues", id), "%s", endAdvice(r))
 	}
 	return err
 }

@@ -103,7 +103,8 @@ func check(s *state.State, v *inventory.Inventory, c *state.Command, now time.Ti
 			return err
 		}
 	}
-	c.OfRevert = !c.KeepsRevert && ControlsRevert(c.Verb, r, eligible.RevertStopped(s, v, r))
+	stopped := eligible.RevertStopped(s, v, r)
+	c.OfRevert = !c.KeepsRevert && ControlsRevert(c.Verb, r, stopped)
 	if c.OfRevert {
 		c.Spares = finishedUndos(s, v, r, c.Verb)
 		return nil
@@ -112,6 +113,11 @@ func check(s *state.State, v *inventory.Inventory, c *state.Command, now time.Ti
 		return refuse(reason.InvalidState, c.Verb, AboutPhase, "the revert of rollout %s is paused already", r.ID)
 	}
 	c.Passes = state.Clip(passes(v, r, c.Verb), state.MaxSaid)
+	return withRevertOutcome(checkPhase(s, v, r, c), c.Verb, r, stopped)
+}
+
+// checkPhase refuses a command for the rollout itself that its phase does not allow.
+func checkPhase(s *state.State, v *inventory.Inventory, r *rollout.Rollout, c *state.Command) error {
 	to, ok := c.Verb.Phase()
 	switch {
 	case !ok:
@@ -139,18 +145,6 @@ func Possible(v state.Verb, phase rollout.Phase, held bool) bool {
 	}
 	to, ok := v.Phase()
 	return ok && phase.CanGo(to)
-}
-
-// ControlsRevert reports whether a command applies to the revert of a rollout. stopped is eligible.RevertStopped.
-// A revert that only waits for offline hosts, after it has finished, can still be called off.
-func ControlsRevert(v state.Verb, r *rollout.Rollout, stopped bool) bool {
-	switch v {
-	case state.Pause:
-		return r.TakesBack() && r.Back.Paused == "" && r.Phase != rollout.PhaseReverted
-	case state.Resume:
-		return stopped
-	}
-	return v == state.Abort && r.TakesBack()
 }
 
 // RefusedError is a command that was understood and turned down.

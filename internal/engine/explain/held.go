@@ -7,6 +7,7 @@ import (
 
 	"github.com/afloat-project/afloat/internal/base/humanize"
 	"github.com/afloat-project/afloat/internal/base/reason"
+	"github.com/afloat-project/afloat/internal/engine/command"
 	"github.com/afloat-project/afloat/internal/engine/inventory"
 	"github.com/afloat-project/afloat/internal/engine/rollout"
 	"github.com/afloat-project/afloat/internal/engine/state"
@@ -95,7 +96,7 @@ func (h *Hold) Change(s *state.State, shown func(*rollout.Rollout) bool) *HeldCh
 		goesOn := x.Waiting > 0 && !r.Stopped()
 		other := OtherRollout{ID: r.ID, Name: x.Name, Versions: x.Versions, Hosts: SomeHosts{x.Keep, x.Names}, Waiting: x.Waiting, Text: spreadText(x, goesOn)}
 		if goesOn {
-			other.Do = "afloat rollout pause " + r.ID
+			other.Do = "afloat rollout pause " + r.ID + command.KeepRevertFlag(r.TakesBack())
 			goOn = append(goOn, other)
 		} else {
 			rest = append(rest, other)

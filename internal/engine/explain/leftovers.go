@@ -29,6 +29,8 @@ type Leftover struct {
 	// Name is that of From's policy, and Revertible reports whether From accepts a revert.
 	Name       string
 	Revertible bool
+	// TakesBack is set while From has a revert of its own under way.
+	TakesBack bool
 	// Versions are for people, and sorted. Updates are those of them that are package updates.
 	Versions []string
 	Updates  []packages.Release
@@ -207,6 +209,7 @@ func (all *Leftovers) group(x holding, now time.Time) *Leftover {
 		g = &Leftover{BlockedBy: key[0], From: key[1]}
 		if all.groups[key] = g; x.from != nil {
 			g.Name, g.Revertible = x.from.Policy.Name, !state.RevertExpired(x.from, now)
+			g.TakesBack = x.from.TakesBack()
 		}
 	}
 	if i, known := slices.BinarySearch(g.Versions, x.version); !known && x.version != "" {

@@ -24,7 +24,7 @@ func OfLeftover(x explain.Leftover) api.Alert {
 	a.Lists.Cause.Rollout = x.BlockedBy
 	switch {
 	case x.Keep == 0:
-		a.Do, a.Or, advice = "afloat rollout status "+x.From, []string{"afloat rollout abort " + x.From + " --reason WHY"}, "; abort that rollout"
+		a.Do, a.Or, advice = "afloat rollout status "+x.From, []string{"afloat rollout abort " + x.From + command.KeepRevertFlag(x.TakesBack) + " --reason WHY"}, "; abort that rollout"
 	case a.Do == "":
 		a.Host, a.Do, advice = x.Names[0], Command("afloat host explain", x.Names[0], ""), "; roll out another version"
 	default:

@@ -10,7 +10,9 @@ import (
 	"github.com/afloat-project/afloat/api"
 	"github.com/afloat-project/afloat/internal/base/humanize"
 	"github.com/afloat-project/afloat/internal/base/reason"
+	"github.com/afloat-project/afloat/internal/engine/command"
 	"github.com/afloat-project/afloat/internal/engine/policy"
+	"github.com/afloat-project/afloat/internal/engine/state"
 	"github.com/afloat-project/afloat/internal/engine/tally"
 )
 
@@ -58,7 +60,7 @@ func (f Findings) rolloutNeeds(now time.Time) (alerts []api.Alert, running []api
 // stallAdvice returns the next step for a stalled rollout.
 func stallAdvice(r api.Rollout) string {
 	if u := r.Undo; u != nil && (u.Stop == tally.UndoHeld || u.Stop == tally.UndoPaused) {
-		return fmt.Sprintf(`%s; to go on, run "afloat rollout resume %s"; to call the revert off, run "afloat rollout abort %[2]s"`, KeepText(u), r.ID)
+		return fmt.Sprintf(`%s; to go on, run "afloat rollout resume %s"; to call the revert off, run "afloat rollout abort %[2]s --stop-revert"`, KeepText(u), r.ID)
 	}
 	switch reason.Code(r.StalledCode) {
 	case reason.LoadUnknown:
@@ -71,6 +73,9 @@ func stallAdvice(r api.Rollout) string {
 		return `check the other hosts for the same fault, then repair the broken ones or run "afloat host release"`
 	case reason.RolloutStalled:
 		return `repair those hosts, or remove them with "afloat host revoke"`
+	}
+	if r.CanStopRevert(api.VerbAbort) {
+		return "remove the cause; " + command.StopRevertHint(state.Abort, r.ID)
 	}
 	return "remove the cause, or abort the rollout"
 }

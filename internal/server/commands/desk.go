@@ -24,6 +24,7 @@ type Config struct {
 	Identity *identity.Manager
 	Bundles  *catalog.BundleService
 	Auditor  auditlog.Auditor
+	Reverts  *RevertSetting
 	Alone    policy.Amount // how many hosts one operator may change without a second one
 	Clock    *clock.Clock
 	Log      *slog.Logger
@@ -38,6 +39,7 @@ type Desk struct {
 	identity *identity.Manager
 	bundles  *catalog.BundleService
 	auditor  auditlog.Auditor
+	reverts  *RevertSetting
 	alone    policy.Amount
 	clock    *clock.Clock
 	log      *slog.Logger
@@ -47,6 +49,6 @@ type Desk struct {
 func New(c Config) *Desk {
 	return &Desk{
 		loop: c.Loop, submit: c.Submit, queries: c.Queries, planner: c.Planner, identity: c.Identity, bundles: c.Bundles, auditor: c.Auditor,
-		alone: c.Alone, clock: c.Clock, log: c.Log,
+		reverts: c.Reverts, alone: c.Alone, clock: c.Clock, log: c.Log,
 	}
 }

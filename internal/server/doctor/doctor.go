@@ -52,6 +52,7 @@ func checks() []check {
 		{"API keys", ofServer(apiKeys)},
 		{"legacy keys", ofServer(legacyKeys)},
 		{"socket users", ofServer(legacySocketUsers)},
+		{"reverts", ofServer(revertDefault)},
 		{"cluster", ofServer(cluster)},
 		{"servers", ofServer(servers)},
 		{"feeds", ofServer(feeds)},

@@ -24,7 +24,7 @@ func well() Facts {
 			BehindS:     0.002, Agents: []api.HostCount{{What: "v2", Hosts: 1000}},
 			Feeds:             []api.Feed{{Name: "main", State: api.FeedOK}},
 			Tokens:            []api.CredentialLife{{ID: "t", From: now.Add(-day), Until: now.Add(80 * day)}},
-			LegacySocketUsers: true, LegacyKeys: []api.CredentialLife{{ID: "k"}},
+			LegacySocketUsers: true, RevertDefault: api.RevertKeep, LegacyKeys: []api.CredentialLife{{ID: "k"}},
 			Keys: []api.CredentialLife{{ID: "k", From: now.Add(-day), Until: now.Add(80 * day)}},
 		},
 		Here: &Here{ClockKept: true, Installed: "v2"}, Now: now,

@@ -43,6 +43,12 @@ func (s *Manager) TightenSocket(ctx context.Context, who audit.Actor, why string
 	})
 }
 
+// HasSocketRights reports whether LoadSocketRights has run on a store, as it does in every leader from release 0.3.1 on.
+func HasSocketRights(ctx context.Context, st *store.Store) (bool, error) {
+	rights, err := st.Kept(ctx, socketRightsName)
+	return len(rights) > 0, err
+}
+
 // LoadSocketRights reports whether users of the local socket have legacy rights. It must run before this server keeps intents or appends to the rollout log, because
 // both look like traces of release 0.3.0.
 func LoadSocketRights(ctx context.Context, st *store.Store, dir *statedir.Dir) (legacy bool, _ error) {

@@ -24,7 +24,7 @@ import (
 // PreviewCommand returns what a command would do to a rollout. It changes nothing.
 func (s *Planner) PreviewCommand(ctx context.Context, who audit.Actor, c state.Command) (view.Preview, error) {
 	c.By, c.Person = who.Name, who.Individual()
-	var facts view.Facts
+	facts := view.Facts{KeepsRevert: c.KeepsRevert}
 	if err := s.queries.WithStatus(ctx, c.Rollout, func(_ *loop.Fleet, st explain.Status, _ bool) { facts.Status = st }); err != nil {
 		return view.Preview{}, err
 	}

@@ -9,9 +9,12 @@ import (
 	"github.com/afloat-project/afloat/internal/server/view"
 )
 
-// ShowRollout converts a rollout's status for the API, with the emergency stop.
+// ShowRollout converts a rollout's status for the API, with the emergency stop and the server's revert default.
 func (s *Service) ShowRollout(st explain.Status, now time.Time) api.Rollout {
 	r := view.RolloutOf(st, now)
+	if len(r.RevertActs) > 0 {
+		r.Acts = view.Acts(st, s.revertDefault())
+	}
 	if why, at := s.StopNotice(); why != "" && !st.Phase.Over() {
 		r.Stopped, r.StoppedAt, r.ETA = why, at, "" // nobody knows when it goes on
 		r.ETADone, r.ETAOver, r.ETAEarliest = time.Time{}, time.Time{}, time.Time{}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/afloat-project/afloat/api"
 	"github.com/afloat-project/afloat/internal/base/reason"
+	"github.com/afloat-project/afloat/internal/engine/command"
 	"github.com/afloat-project/afloat/internal/engine/eligible"
 	"github.com/afloat-project/afloat/internal/engine/explain"
 	"github.com/afloat-project/afloat/internal/engine/policy"
@@ -259,7 +260,7 @@ func (p *planner) addUnderway() {
 		}
 		p.out.Steps = append(p.out.Steps, u.step)
 		if p.Within > 0 || p.Emergency {
-			p.warn(`rollout %s keeps the pace that it started with; to change that, run "afloat rollout abort %[1]s" first`, r.ID)
+			p.warn(`rollout %s keeps the pace that it started with; to change that, run "afloat rollout abort %[1]s%s" first`, r.ID, command.KeepRevertFlag(r.TakesBack()))
 		}
 	}
 }

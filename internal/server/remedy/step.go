@@ -211,7 +211,7 @@ func obstacle(expected Preview) *api.ErrorResponse {
 		return &api.ErrorResponse{Code: string(cmp.Or(expected.StuckCode, reason.HostsNotReady)), Error: cmp.Or(expected.Stuck, "no host is available"),
 			Hint: "bring back or revoke the hosts that are down, or change the limit in the stored policy"}
 	case no.Code == string(reason.RolloutConflict):
-		no.Hint = `wait for that rollout, or end it with "afloat rollout abort"`
+		no.Hint = `wait for that rollout, or end it with "afloat rollout abort --keep-revert"`
 	case no.Code == string(reason.ErrorBudgetLow) || no.Code == string(reason.ErrorBudgetUnknown):
 		no.Hint = emergencyHint
 	}

@@ -198,7 +198,7 @@ func TestEnumerationsMatch(t *testing.T) {
 	public := constants(t, "../api")
 	sources["PackageCVEState"] = constants(t, "engine/exposure")["State"]
 	// These have no internal counterpart: the server uses api's constants.
-	for _, name := range []string{"BootTestResult", "CVEKind", "CVERecordState", "FixRemedy", "HostCheckState", "KeyState", "RolloutVerb", "Step"} {
+	for _, name := range []string{"BootTestResult", "CVEKind", "CVERecordState", "FixRemedy", "HostCheckState", "KeyState", "RevertChoice", "RolloutVerb", "Step"} {
 		delete(public, name)
 	}
 	if diff := cmp.Diff(sources, public, cmpopts.SortSlices(strings.Compare)); diff != "" {

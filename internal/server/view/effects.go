@@ -46,6 +46,8 @@ type Facts struct {
 	Target policy.Target
 	// Overrides describes the hold that a resume would accept.
 	Overrides string
+	// KeepsRevert is set for a pause or an abort that leaves a revert as it is.
+	KeepsRevert bool
 	// Overlap and Replaced are needed only for a revert.
 	Overlap  tally.Overlap
 	Replaced int
@@ -109,10 +111,17 @@ func PreviewOf(verb api.RolloutVerb, f Facts) Preview {
 	case api.VerbRevert:
 		out.revert(f, n)
 	}
-	if u := f.Status.Undo; u != nil && slices.Contains(f.Status.RevertVerbs, state.Verb(verb)) {
+	u := f.Status.Undo
+	concernsRevert := u != nil && reachesRevert(f.Status, verb)
+	if concernsRevert && f.KeepsRevert {
+		out.Notes = append(out.Notes, "This does not stop the revert that is under way.")
+	} else if concernsRevert {
 		results := map[api.RolloutVerb]string{api.VerbPause: "Wait until you resume", api.VerbResume: "Revert, within the limits", api.VerbAbort: "Keep the change, which stays blocked"}
 		out.Effects, out.Notes = []Effect{effect(u.Total-u.Done-u.Failed-u.Reverting, "Not reverted yet", results[verb]),
 			effect(u.Reverting, inProgress, "Finish their revert"), effect(u.Done, "Reverted", "Stay reverted")}, nil
+		if verb.Halts() && slices.Contains(Acts(f.Status, api.RevertKeep), verb) {
+			out.Warnings = append(out.Warnings, fmt.Sprintf("This also %ss the rollout itself.", verb))
+		}
 	}
 	out.Effects = slices.DeleteFunc(out.Effects, func(e Effect) bool { return e.Hosts <= 0 })
 	return out

@@ -8,11 +8,9 @@ import (
 
 	"github.com/afloat-project/afloat/api"
 	"github.com/afloat-project/afloat/internal/base/reason"
-	"github.com/afloat-project/afloat/internal/engine/command"
 	"github.com/afloat-project/afloat/internal/engine/explain"
 	"github.com/afloat-project/afloat/internal/engine/gate"
 	"github.com/afloat-project/afloat/internal/engine/rollout"
-	"github.com/afloat-project/afloat/internal/engine/state"
 )
 
 // RolloutOf converts a rollout's status to its API form.
@@ -49,11 +47,7 @@ func RolloutOf(st explain.Status, now time.Time) api.Rollout {
 		}
 	}
 	r.Code = string(rolloutCode(st, r))
-	for _, verb := range api.RolloutVerbs() {
-		if st.Current && command.Possible(state.Verb(verb), st.Phase, st.Hold != "") || slices.Contains(st.RevertVerbs, state.Verb(verb)) {
-			r.Acts = append(r.Acts, verb)
-		}
-	}
+	r.Acts, r.RevertActs = Acts(st, api.RevertStop), revertActs(st)
 	r.Userspace = st.Userspace
 	for _, f := range slices.Concat(st.Gate.Findings, st.Omitted) {
 		r.Reasons = append(r.Reasons, f.Text)

@@ -273,6 +273,8 @@ func exerciseAdministration(f fleetSite, ok func(string, any)) {
 	ok("GET /v1/access/k2", nil)
 	ok("POST /v1/access/k2/tighten", nil)
 	ok("POST /v1/socket-users/tighten", nil)
+	ok("GET /v1/revert-default", nil)
+	ok("PUT /v1/revert-default", api.SetRevertDefaultRequest{Revert: api.RevertStop})
 	ok("POST /v1/access/revoke", `{"id": "k2"}`)
 	ok("POST /v1/sign-in", nil)
 	withdrawals, err := bundle.SealWithdrawals(f.signer, bundle.Withdrawals{Counter: 1})

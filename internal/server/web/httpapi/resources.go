@@ -77,6 +77,13 @@ func (o *API) rolloutAction(verb api.RolloutVerb) handler {
 	}))
 }
 
+// haltAction is rolloutAction for a pause or an abort.
+func (o *API) haltAction(verb api.RolloutVerb) handler {
+	return on(o.rolloutStatus, withOptional(func(r *http.Request, who audit.Actor, req api.HaltRolloutRequest) (api.Rollout, error) {
+		return o.Do(r, who, api.ControlRolloutRequest{ID: r.PathValue("id"), Verb: verb, Reason: req.Reason, Revert: req.Revert})
+	}))
+}
+
 func (o *API) bundle(r *http.Request, who audit.Actor) (api.Bundle, error) {
 	digest, err := o.server.FindBundle(r.Context(), r.PathValue("digest"))
 	if err != nil {

@@ -14,7 +14,7 @@ func (o *API) previewRevert(r *http.Request, who audit.Actor, req api.RevertPrev
 	if err != nil {
 		return api.RevertPreview{}, err
 	}
-	p, err := o.PreviewCommand(r, who, id, api.VerbRevert, req.Packages)
+	p, err := o.PreviewCommand(r, who, api.ControlRolloutRequest{ID: id, Verb: api.VerbRevert, Packages: req.Packages})
 	if err == nil {
 		err = o.WithinRollout(r, id)
 	}
@@ -25,6 +25,7 @@ func (o *API) previewRevert(r *http.Request, who audit.Actor, req api.RevertPrev
 }
 
 // PreviewCommand returns what a command would do to a rollout. The caller checks the key's scope.
-func (o *API) PreviewCommand(r *http.Request, who audit.Actor, id string, verb api.RolloutVerb, packages []string) (view.Preview, error) {
-	return o.server.PreviewCommand(r.Context(), who, state.Command{Verb: state.Verb(verb), Rollout: id, Packages: packages, Few: limit(r) != ""})
+func (o *API) PreviewCommand(r *http.Request, who audit.Actor, req api.ControlRolloutRequest) (view.Preview, error) {
+	return o.server.PreviewCommand(r.Context(), who, state.Command{Verb: state.Verb(req.Verb), Rollout: req.ID, Packages: req.Packages,
+		KeepsRevert: o.server.KeepsRevert(req.Verb, req.Revert), Few: limit(r) != ""})
 }

@@ -58,6 +58,9 @@ func (o *API) Do(r *http.Request, who audit.Actor, req api.ControlRolloutRequest
 	if !slices.Contains(api.RolloutVerbs(), req.Verb) && req.Verb != api.VerbPromote {
 		return api.Rollout{}, BadRequest(fmt.Errorf("unknown verb %q: expected abort, revert, revert-packages, pause, resume or promote", req.Verb))
 	}
+	if err := checkRevertChoice(req.Verb, req.Revert); err != nil {
+		return api.Rollout{}, err
+	}
 	id, err := o.server.FindRolloutFor(r.Context(), req.ID, state.Verb(req.Verb))
 	if err != nil {
 		return api.Rollout{}, err
@@ -65,7 +68,8 @@ func (o *API) Do(r *http.Request, who audit.Actor, req api.ControlRolloutRequest
 	if err := o.WithinRollout(r, id); err != nil {
 		return api.Rollout{}, err
 	}
-	return o.Command(r, who, state.Command{Verb: state.Verb(req.Verb), Rollout: id, Reason: req.Reason, Packages: req.Packages, Urgent: req.Urgent, DowngradeData: req.DowngradeData, Few: limit(r) != ""})
+	return o.Command(r, who, state.Command{Verb: state.Verb(req.Verb), Rollout: id, Reason: req.Reason, Packages: req.Packages, Urgent: req.Urgent, DowngradeData: req.DowngradeData,
+		KeepsRevert: o.server.KeepsRevert(req.Verb, req.Revert), Few: limit(r) != ""})
 }
 
 // Command carries out c and returns its rollout. The caller checks the key's scope.

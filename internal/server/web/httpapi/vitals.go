@@ -21,7 +21,7 @@ const vitalsLimit = 5 * time.Second
 // vitals say how the server and its machine are, for `afloat doctor`. What hangs is
 // in the answer, and keeps nothing else from it.
 func (o *API) vitals(r *http.Request, _ audit.Actor) (api.Diagnostics, error) {
-	v := api.Diagnostics{Places: o.server.Room().Hosts, Feeds: o.server.Feeds.List()}
+	v := api.Diagnostics{Places: o.server.Room().Hosts, Feeds: o.server.Feeds.List(), RevertDefault: o.server.RevertDefault()}
 	for _, look := range []func(context.Context, *api.Diagnostics){o.lookAtServer, o.lookAtMachine, o.lookAtTrail, o.lookAtCredentials} {
 		ctx, cancel := context.WithTimeout(r.Context(), vitalsLimit)
 		look(ctx, &v)

@@ -18,20 +18,32 @@ import (
 
 // rolloutCommand is a button of a rollout. Its name is that of the CLI's command.
 type rolloutCommand struct {
-	Verb          api.RolloutVerb
+	Verb api.RolloutVerb
+	// Revert is set for each pause and abort, so that no button depends on the server's default.
+	Revert        api.RevertChoice
 	Icon, Summary string
 }
 
 var rolloutCommands = []rolloutCommand{
-	{api.VerbResume, "play", "Continue the rollout."},
-	{api.VerbPromote, "promote", "Approve the next wave, or end the soak of the current one early."},
-	{api.VerbPause, "pause", "Start no more hosts until you resume."},
-	{api.VerbRevert, "revert", "End the rollout, and take its change back on the hosts."},
-	{api.VerbAbort, "stop", "End the rollout, and leave its change on the hosts."},
+	{api.VerbResume, "", "play", "Continue the rollout."},
+	{api.VerbPromote, "", "promote", "Approve the next wave, or end the soak of the current one early."},
+	{api.VerbPause, api.RevertKeep, "pause", "Start no more hosts until you resume."},
+	{api.VerbPause, api.RevertStop, "pause", "Revert no more healthy hosts until you resume."},
+	{api.VerbRevert, "", "revert", "End the rollout, and take its change back on the hosts."},
+	{api.VerbAbort, api.RevertKeep, "stop", "End the rollout, and leave its change on the hosts."},
+	{api.VerbAbort, api.RevertStop, "stop", "Call the revert off, and leave the change on the hosts that it has not reached."},
 }
 
 // Name returns the button's text.
-func (c rolloutCommand) Name() string { return capitalize(string(c.Verb)) }
+func (c rolloutCommand) Name() string { return capitalize(strings.ReplaceAll(c.Key(), "-", " ")) }
+
+// Key identifies the command in paths and element IDs.
+func (c rolloutCommand) Key() string {
+	if c.Revert == api.RevertStop {
+		return string(c.Verb) + "-revert"
+	}
+	return string(c.Verb)
+}
 
 // Ends reports whether the command ends the rollout, and so needs a reason.
 func (c rolloutCommand) Ends() bool { return command.NeedsReason(state.Verb(c.Verb)) }
@@ -43,8 +55,21 @@ func commandsOf(r api.Rollout) []rolloutCommand {
 		if reason.Code(r.Code) == reason.RuleWaveApproval && (c.Verb == api.VerbPromote || c.Verb == api.VerbResume) {
 			return c.Verb == api.VerbResume // both approve the wave
 		}
+		switch c.Revert {
+		case api.RevertStop:
+			return !r.CanStopRevert(c.Verb)
+		case api.RevertKeep:
+			return !haltsItself(r, c.Verb)
+		}
 		return !r.Can(c.Verb) && (c.Verb != api.VerbPromote || !soaking)
 	})
+}
+
+// haltsItself reports whether a pause or an abort applies to a rollout apart from its revert.
+func haltsItself(r api.Rollout, verb api.RolloutVerb) bool {
+	ended := r.Over() || r.State == api.RolloutReverting
+	pausedAlready := verb == api.VerbPause && r.Paused()
+	return r.Can(verb) && !ended && !pausedAlready
 }
 
 // commandView is the page on which a command is confirmed.
@@ -59,12 +84,20 @@ type commandView struct {
 	MayBeUrgent bool
 }
 
-func (v commandView) pageTitle() string { return v.Command.Name() + " " + v.Rollout.Name }
+// Title returns the command with its object.
+func (v commandView) Title() string {
+	if v.Command.Revert == api.RevertStop {
+		return v.Command.Name() + " of " + v.Rollout.Name
+	}
+	return v.Command.Name() + " " + v.Rollout.Name
+}
+
+func (v commandView) pageTitle() string { return v.Title() }
 
 var commandPage = viewRoute{template: "rollout-command", section: "/rollouts", assets: []string{rolloutStyles}}
 
 func (p *Pages) commandView(r *http.Request, s session, id string, c rolloutCommand) (v commandView, err error) {
-	if v.Preview, err = p.api.PreviewCommand(r, s.who, id, c.Verb, nil); err != nil {
+	if v.Preview, err = p.api.PreviewCommand(r, s.who, api.ControlRolloutRequest{ID: id, Verb: c.Verb, Revert: c.Revert}); err != nil {
 		return v, err
 	}
 	v.Command, v.Rollout = c, p.server.ShowRollout(v.Status, p.server.Now())
@@ -77,8 +110,8 @@ func (p *Pages) commandView(r *http.Request, s session, id string, c rolloutComm
 	return v, nil
 }
 
-func commandNamed(verb string) (rolloutCommand, bool) {
-	if i := slices.IndexFunc(rolloutCommands, func(c rolloutCommand) bool { return string(c.Verb) == verb }); i >= 0 {
+func commandNamed(key string) (rolloutCommand, bool) {
+	if i := slices.IndexFunc(rolloutCommands, func(c rolloutCommand) bool { return c.Key() == key }); i >= 0 {
 		return rolloutCommands[i], true
 	}
 	return rolloutCommand{}, false
@@ -102,7 +135,8 @@ func (p *Pages) previewCommand(w http.ResponseWriter, r *http.Request, s session
 // commandRollout carries out a confirmed command.
 func (p *Pages) commandRollout(w http.ResponseWriter, r *http.Request, s session) {
 	id, verb, why := r.PostFormValue("id"), r.PostFormValue("verb"), strings.TrimSpace(r.PostFormValue("reason"))
-	_, err := p.api.Do(r, s.who, api.ControlRolloutRequest{ID: id, Verb: api.RolloutVerb(verb), Reason: why, Urgent: r.PostForm.Has("urgent")})
+	choice := api.RevertChoice(r.PostFormValue("revert"))
+	_, err := p.api.Do(r, s.who, api.ControlRolloutRequest{ID: id, Verb: api.RolloutVerb(verb), Revert: choice, Reason: why, Urgent: r.PostForm.Has("urgent")})
 	if err == nil {
 		http.Redirect(w, r, "/rollouts/"+url.PathEscape(id), http.StatusSeeOther)
 		return
@@ -113,7 +147,7 @@ func (p *Pages) commandRollout(w http.ResponseWriter, r *http.Request, s session
 		return
 	}
 	if refused && len(why) > state.MaxSaid {
-		c, _ := commandNamed(verb) // Do has accepted the verb
+		c, _ := commandNamed(rolloutCommand{Verb: api.RolloutVerb(verb), Revert: choice}.Key()) // Do has accepted the verb
 		if v, again := p.commandView(r, s, id, c); again == nil {
 			v.Reason = why
 			v.reject("reason", err)

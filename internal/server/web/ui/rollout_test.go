@@ -22,7 +22,7 @@ import (
 	"github.com/afloat-project/afloat/internal/server/web/httpapi"
 )
 
-var commandLink = regexp.MustCompile(`data-verb="(\w+)"`)
+var commandLink = regexp.MustCompile(`data-verb="([\w-]+)"`)
 
 func commandsOn(page string) string {
 	var verbs []string

@@ -172,6 +172,7 @@ var equivalents = []equivalent{
 	{"rollout resume", "Resume on the rollout's page", viewRollouts},
 	{"rollout promote", "Promote on the rollout's page", viewRollouts},
 	{"rollout revert", "Revert on the rollout's page", viewRollouts},
+	{"rollout pause", "Pause on the rollout's page", viewRollouts},
 	{"rollout abort", "Abort on the rollout's page", viewRollouts},
 	{"policy list", "the Policies page", viewPolicies},
 	{"policy show", "the policy's page", viewPolicies},
@@ -215,6 +216,9 @@ func withoutCommands(text string) string {
 		e, found := equivalentOf(command)
 		if !found {
 			return quoted
+		}
+		if strings.HasSuffix(command, " --stop-revert") {
+			e.phrase = strings.Replace(e.phrase, " on ", " revert on ", 1)
 		}
 		if id := rolloutID.FindStringSubmatch(command); id != nil {
 			e.phrase = strings.Replace(e.phrase, "the rollout's page", "the page of "+id[1], 1)

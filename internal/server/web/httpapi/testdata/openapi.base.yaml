@@ -351,6 +351,15 @@ operations:
     tag: Server
     summary: Stop using and accepting the server's old keys
     description: "Without `force`, it is refused while hosts, join tokens or API keys depend on them. The response lists those that did."
+  GET /v1/revert-default:
+    id: getRevertDefault
+    tag: Server
+    summary: Get what a pause or an abort does to a revert by default
+  PUT /v1/revert-default:
+    id: setRevertDefault
+    tag: Server
+    summary: Set what a pause or an abort does to a revert by default
+    description: "It applies to all servers of a cluster. Each shard has its own setting."
   POST /v1/shards/forget:
     id: forgetShard
     tag: Server
@@ -660,6 +669,7 @@ operations:
     id: pauseRollout
     tag: Rollouts
     summary: Pause a rollout
+    description: "`revert` says whether a revert that is under way is paused too. If it is kept, a rollout that is `reverting` refuses the request."
     parameters: [RolloutID]
   POST /v1/rollouts/{id}/resume:
     id: resumeRollout
@@ -675,6 +685,7 @@ operations:
     id: abortRollout
     tag: Rollouts
     summary: End a rollout and keep what it applied
+    description: "`revert` says whether a revert that is under way is called off. If it is kept, a rollout that is `reverting` refuses the request."
     parameters: [RolloutID]
   GET /v1/rollouts/one:
     id: watchRollout
