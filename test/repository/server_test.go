@@ -9,16 +9,6 @@ import (
 	"testing"
 )
 
-// readers answer operators, and must change nothing.
-var readers = []string{"server/query", "server/preview", "server/view", "server/standing", "server/attention", "engine/explain"}
-
-// writes are the names through which the fleet or its index can be changed.
-var writes = []string{
-	"Writer", "Editor", "Roster", // handles
-	"Apply", "TakeChanges", "TakeNews", "Enrol", "Forget", "Depart", "Purge", "Compact", "ReportOf", "Vouch", "Listen", "SetShared", "SetFeeds", "Learn", "DropBundle",
-	"Decide", "DecideIsolated", "Prepare", "Reset",
-}
-
 // serverViolations returns the boundaries within the server that a source file crosses.
 func serverViolations(source string, file *ast.File) (found []string) {
 	dir := path.Dir(source)
@@ -32,7 +22,7 @@ func serverViolations(source string, file *ast.File) (found []string) {
 	for node := range ast.Preorder(file) {
 		switch n := node.(type) {
 		case *ast.SelectorExpr:
-			if within(dir, readers) && writesFleet(n) {
+			if within(dir, readers) && isWriterHandle(n) {
 				found = append(found, "only reads, but uses "+n.Sel.Name)
 			}
 		case *ast.CompositeLit:
@@ -54,12 +44,9 @@ func lastName(x ast.Expr) string {
 	return ""
 }
 
-// writesFleet goes by names: the engine's values are called s, v, State, Inventory, View or Index.
-func writesFleet(n *ast.SelectorExpr) bool {
-	of := lastName(n.X)
-	updatesIndex := slices.Contains([]string{"At", "Step"}, n.Sel.Name) && slices.Contains([]string{"v", "View", "Index"}, of)
-	ofFleet := slices.Contains([]string{"loop", "contact", "control", "s", "v", "State", "Inventory", "View", "Index"}, of)
-	return updatesIndex || ofFleet && slices.Contains(writes, n.Sel.Name)
+// isWriterHandle keeps the writers' handles out of readers altogether. TestReadersChangeNothing finds the writes themselves.
+func isWriterHandle(n *ast.SelectorExpr) bool {
+	return slices.Contains([]string{"loop.Writer", "loop.Editor", "contact.Roster"}, lastName(n.X)+"."+n.Sel.Name)
 }
 
 func isAlert(n *ast.CompositeLit) bool {
@@ -87,8 +74,6 @@ func TestServerBoundariesCatchViolations(t *testing.T) {
 	for _, c := range []struct{ file, code, want string }{
 		{"server/identity/x.go", `import "` + module + `internal/server"`, "imports the event loop"},
 		{"server/query/x.go", `var w loop.Writer`, "uses Writer"},
-		{"server/query/x.go", `var _ = f.Inventory.Forget`, "uses Forget"},
-		{"engine/explain/x.go", `var _ = v.At(s, now)`, "uses At"},
 		{"server/web/httpapi/x.go", `var _ = []api.Alert{{Code: "x"}}`, "makes an alert"},
 	} {
 		if got := serverViolations(c.file, parse(t, "x.go", []byte("package x; "+c.code))); len(got) != 1 || !strings.Contains(got[0], c.want) {

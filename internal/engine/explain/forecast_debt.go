@@ -128,8 +128,9 @@ func (o Owing) Like(p Owing) bool {
 }
 
 func owedBy(s *state.State, r *rollout.Rollout, now time.Time) Owing {
-	o := Owing{Of: r.ID, pol: r.Policy.RebootPolicy().Under(s.Limits()), cannot: map[string]int{}}
-	o.pol.Waves = o.pol.Waves[1:] // the sample is added to the time
+	reboots := r.Policy.RebootPolicy()
+	reboots.Waves = reboots.Waves[1:] // the sample is added to the time
+	o := Owing{Of: r.ID, pol: reboots.Under(s.Limits()), cannot: map[string]int{}}
 	pays := s.RebootsOf(r.ID)
 	o.sample = index.SampleLeft(s, r, pays, now)
 	if pays != nil {

@@ -18,12 +18,13 @@ func FrozenDebt(p *policy.Policy, hosts []plan.Work, patching Forecast, from tim
 	if p.Debt.Reboot == 0 || len(patching.Times) == 0 {
 		return ""
 	}
-	reboots := p.RebootPolicy().Under(stored)
+	own := p.RebootPolicy()
+	sample := state.UsualBoot + own.Waves[0].Soak
+	own.Waves = own.Waves[1:] // the sample is added to the time
+	reboots := own.Under(stored)
 	if len(reboots.Freezes)+len(reboots.FrozenBy) == 0 {
 		return ""
 	}
-	sample := state.UsualBoot + reboots.Waves[0].Soak
-	reboots.Waves = reboots.Waves[1:] // the sample is added to the time
 	work, due := slices.Clone(hosts), make([]time.Duration, len(hosts))
 	for i := range work {
 		work[i].Done, work[i].Takes, work[i].Harmless = true, state.UsualBoot, false

@@ -80,7 +80,7 @@ func (p *Policy) Under(stored []*Limits) *Policy {
 	for _, l := range stored {
 		applies := p.MayDrain() || p.Owns(l)
 		if applies && len(l.Freezes) > 0 && p.Urgency != Emergency && !p.hasFreezes(l) {
-			out.FrozenBy = append(out.FrozenBy, l)
+			out.FrozenBy = append(slices.Clip(out.FrozenBy), l)
 		}
 	}
 	return &out
@@ -108,7 +108,7 @@ func (p *Policy) BudgetsUnder(stored []*Limits) []Budget {
 				b.Name, b.Owners = owner.String(), []Owner{owner}
 				places[key], all = len(all), append(all, b)
 			case all[i].Shared() && all[i].Owners[len(all[i].Owners)-1].Limits != l:
-				all[i].Owners = append(all[i].Owners, owner)
+				all[i].Owners = append(slices.Clip(all[i].Owners), owner)
 			}
 		}
 	}

@@ -282,6 +282,7 @@ func (p *Policy) hasten() {
 func (p *Policy) widen() {
 	p.calm = &calm{p.Down, p.Rate, slices.Clone(p.Budgets), p.calm.freezes}
 	p.Down = p.Down.Double()
+	p.Budgets = slices.Clone(p.Budgets) // p may be the copy of another policy
 	for i := range p.Budgets {
 		b := &p.Budgets[i]
 		if b.Inherited {

@@ -7,13 +7,14 @@ import "github.com/afloat-project/afloat/internal/model/bundle"
 type blockTable struct {
 	bundles map[bundle.Digest]Bad
 	targets map[string]Bad
-	// s is the state that the rules read. They change it only if ofFleet is set.
-	s       *State
-	ofFleet bool
+	// s is the state that the rules read, and never change.
+	s *State
+	// owner is the state whose own table this is. It is nil for a copy.
+	owner *State
 }
 
 func (s *State) fleetBlocks() blockTable {
-	return blockTable{bundles: s.BadBundles, targets: s.BadTargets, s: s, ofFleet: true}
+	return blockTable{bundles: s.BadBundles, targets: s.BadTargets, s: s, owner: s}
 }
 
 // copyBlocks returns a table that starts with a copy of some blocks, which may be nil.
@@ -23,7 +24,7 @@ func (s *State) copyBlocks(bundles map[bundle.Digest]Bad, targets map[string]Bad
 
 // changed invalidates the plans for the fleet's table. The caller of a copy does that if it stores the copy.
 func (blocks blockTable) changed() {
-	if blocks.ofFleet {
-		blocks.s.invalidatePlans()
+	if blocks.owner != nil {
+		blocks.owner.invalidatePlans()
 	}
 }

@@ -68,12 +68,14 @@ func (s *State) EverBlocked() []packages.Release {
 
 // noteSharedLift makes other shards drop their block of an update. Local blocks are not shared.
 func (blocks blockTable) noteSharedLift(release packages.Release, at time.Time) {
-	if !blocks.ofFleet {
+	s := blocks.owner
+	if s == nil {
 		return
 	}
-	if blocks.s.lifts[release] = (lift{blocks.s.Lifts(release) + 1, at}); len(blocks.s.lifts) > maxBlockedUpdates {
-		delete(blocks.s.lifts, slices.MinFunc(slices.Collect(maps.Keys(blocks.s.lifts)), func(a, b packages.Release) int {
-			return cmp.Or(blocks.s.lifts[a].At.Compare(blocks.s.lifts[b].At), cmp.Compare(a, b))
+	s.lifts[release] = lift{s.Lifts(release) + 1, at}
+	if len(s.lifts) > maxBlockedUpdates {
+		delete(s.lifts, slices.MinFunc(slices.Collect(maps.Keys(s.lifts)), func(a, b packages.Release) int {
+			return cmp.Or(s.lifts[a].At.Compare(s.lifts[b].At), cmp.Compare(a, b))
 		}))
 	}
 }
