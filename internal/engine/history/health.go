@@ -21,7 +21,7 @@ func (o *Observer) observeHealth(h *inventory.HostStatus, d *state.Host) bool {
 	if m.Unhealthy != 0 && m.Down == OutByAfloat && awaitsRevert(d, r) {
 		return true
 	}
-	troubled := slices.ContainsFunc(r.Troubles, func(t wire.Trouble) bool { return !t.Symptom.Code.Outside() })
+	troubled := slices.ContainsFunc(r.Troubles, func(t wire.Trouble) bool { return t.Symptom.Code.Unhealthy() })
 	failed := r.Phase == wire.PhaseFailed && inventory.Unhealthy(r)
 	if !troubled && !failed || d.Rollout == "" {
 		if m.Unhealthy != 0 {

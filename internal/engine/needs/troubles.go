@@ -7,6 +7,7 @@ import (
 	"github.com/afloat-project/afloat/internal/base/reason"
 	"github.com/afloat-project/afloat/internal/engine/state"
 	"github.com/afloat-project/afloat/internal/model/packages"
+	"github.com/afloat-project/afloat/internal/model/verdict"
 	"github.com/afloat-project/afloat/internal/model/wire"
 )
 
@@ -18,6 +19,10 @@ func troubleOf(s *state.State, h *state.Host) Concern {
 	x := h.Trouble
 	r := s.Rollout(x.Rollout)
 	c := Concern{Code: reason.RuleUpdateSymptom, Subject: r.ID}
+	if x.Symptom.Code == verdict.Unexplained {
+		c.Detail = fmt.Sprintf(`%s; repair it, or if another update of rollout %s is the cause, run "afloat undo PACKAGE"`, x.Symptom, r.ID)
+		return c
+	}
 	if x.Suspects == "" {
 		c.Detail = fmt.Sprintf("%s, so the updates of rollout %s cannot be checked; start it again", x.Symptom, r.ID)
 		if r.PastItsWaves() && !h.Phase.Acting() { // it holds nothing
@@ -49,7 +54,7 @@ func troubleOf(s *state.State, h *state.Host) Concern {
 func unclaimedTrouble(h *state.Host, reported []wire.Trouble) Concern {
 	for _, x := range reported {
 		id := state.RolloutOfNonce(x.Nonce)
-		if h.Trouble == nil && id != "" && !x.Symptom.Code.Outside() && !h.In(id).Admitted() {
+		if h.Trouble == nil && id != "" && x.Symptom.Code.Unhealthy() && !h.In(id).Admitted() {
 			return Concern{Code: reason.RuleUpdateSymptom, Subject: id,
 				Detail: fmt.Sprintf(`%s after rollout %s, which the host has left or which is archived; to undo its updates, run "afloat-agent undo PACKAGE" there`, x.Symptom, id)}
 		}

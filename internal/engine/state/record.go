@@ -68,8 +68,8 @@ type Record struct {
 // and standing policies. Version 6 adds the rollouts of feeds. Version 7 tests, blocks and
 // reverts each package update separately, and classifies failures by code. Version 8 lets rollouts overlap on a host.
 // Version 9 blocks an update only with proof, and tries suspects again. How crashes are weighed changes for all
-// records: what was decided by that is a record of its own.
-const RecordVersion = 9
+// records: what was decided by that is a record of its own. Version 10 adds a host's proof by a harmless test.
+const RecordVersion = 10
 
 // partsVersion is the first record version in which a rollout owns a part of a host, and not the whole host.
 const partsVersion = 8

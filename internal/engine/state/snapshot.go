@@ -44,9 +44,9 @@ type snapshot struct {
 	Approvals  approvalLog                 `json:"approvals,omitzero"`
 }
 
-// snapshotVersion 2 adds the data of record version 5, 3 that of version 6, 4 that of version 7, 5 that of version 8, and 6 that of version 9.
-// Earlier snapshots are read as they are.
-const snapshotVersion = 6
+// snapshotVersion 2 adds the data of record version 5, 3 that of version 6, 4 that of version 7, 5 that of version 8, 6 that of version 9,
+// and 7 that of version 10. Earlier snapshots are read as they are.
+const snapshotVersion = 7
 
 // Snapshot encodes the state, so that only later records need to be replayed.
 func (s *State) Snapshot() ([]byte, error) {

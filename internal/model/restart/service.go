@@ -27,6 +27,10 @@ type Service struct {
 	StoppedBy []string `json:"stopped_by,omitempty" since:"2"`
 	// RestartedBy are the packages whose scripts restart it by name. Only the host knows them.
 	RestartedBy []string `json:"-"`
+	// Programs are its executables that are no interpreters. Only the host knows them.
+	Programs []string `json:"-"`
+	// Unprivileged is set if its main process is not root's, and Uses has all that it maps. Only the host knows that.
+	Unprivileged bool `json:"-"`
 	// Listens is set if it has a socket that other machines can reach.
 	Listens bool `json:"listens,omitempty" since:"2"`
 	// Language is set if it runs an interpreter, which does not map the modules that it has loaded.

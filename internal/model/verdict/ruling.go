@@ -113,6 +113,6 @@ func (e Evidence) Summary(tries int) string {
 
 // Once returns the evidence as that of one failure. Each host is one witness for the others, however often it has failed.
 func (e Evidence) Once() Evidence {
-	e.Failures, e.Cures = min(e.Failures, 1), min(e.Cures, 1)
+	e.Failures, e.Cures, e.Test = min(e.Failures, 1), min(e.Cures, 1), ""
 	return e
 }

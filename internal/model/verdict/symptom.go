@@ -2,6 +2,7 @@ package verdict
 
 import (
 	"cmp"
+	"slices"
 	"strings"
 )
 
@@ -31,10 +32,18 @@ const (
 	UnitStopped Code = "unit-stopped" // someone else has stopped a service
 	Unmounted   Code = "unmounted"    // someone else has unmounted a file system
 	HostTrouble Code = "host-trouble" // a hook, a lock, a mirror or a disk kept the package manager from its work
+	// Unexplained is a symptom of a service that its own user can take down, and that no update which it uses explains.
+	// Servers up to 0.3.1 take it for a failure of all updates.
+	Unexplained Code = "unit-unexplained"
 )
 
 // Outside reports whether the symptom is no evidence against any update.
-func (c Code) Outside() bool { return c == UnitStopped || c == Unmounted || c == HostTrouble }
+func (c Code) Outside() bool {
+	return slices.Contains([]Code{UnitStopped, Unmounted, HostTrouble, Unexplained}, c)
+}
+
+// Unhealthy reports whether the symptom is a failure, and not what someone else has chosen to do.
+func (c Code) Unhealthy() bool { return !c.Outside() || c == Unexplained }
 
 // Symptom is one thing that is wrong with a host. Decisions read it, and never the text that comes with it.
 type Symptom struct {
@@ -74,6 +83,7 @@ func (s Symptom) String() string {
 		HookRejected: "a hook failed",
 		UnitStopped:  "someone else stopped " + unit,
 		Unmounted:    "someone else unmounted " + cmp.Or(s.Unit, "a file system"),
+		Unexplained:  unit + " is down or failing, and no update that it uses explains that",
 		HostTrouble:  "the package manager could not do its work",
 	}[s.Code], "a health check failed")
 }

@@ -45,7 +45,13 @@ type Evidence struct {
 	Passed bool `json:"passed,omitempty"`
 	// Shared is set if hosts without the update have the symptom too.
 	Shared bool `json:"shared,omitempty"`
+	// Test is set if a harmless test of the symptom's service failed with the update, and passed without it.
+	// Servers up to 0.3.1 ignore it, and take the update for a suspect.
+	Test Test `json:"test,omitempty"`
 }
+
+// confirmed reports whether something beyond the first failure speaks against a coincidence.
+func (e Evidence) confirmed() bool { return e.Failures >= 2 || e.Test != "" }
 
 // rules are tried in order, and the first that applies gives the verdict.
 var rules = []struct {
@@ -55,7 +61,7 @@ var rules = []struct {
 	{func(e Evidence) bool { return e.Symptom.Code.Outside() }, NotInvolved},
 	{func(e Evidence) bool { return e.Passed }, NotInvolved},
 	{func(e Evidence) bool { return e.Shared && e.Cures == 0 }, NotInvolved},
-	{func(e Evidence) bool { return e.Isolated && e.Failures >= 2 && e.Cures >= 1 && !e.Persisted }, AtFault},
+	{func(e Evidence) bool { return e.Isolated && e.confirmed() && e.Cures >= 1 && !e.Persisted }, AtFault},
 }
 
 // Verdict returns what the evidence says.
@@ -103,6 +109,8 @@ func (e Evidence) Proof() string {
 		return what + ", and that ended while the update was still installed"
 	case e.Verdict() == NotInvolved:
 		return what + ", also on hosts without the update"
+	case e.Verdict() == AtFault && e.Failures < 2:
+		return e.testProof()
 	case e.Verdict() == AtFault:
 		return what + " with the update, not without it, and again with it"
 	case e.Persisted:

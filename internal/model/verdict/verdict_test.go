@@ -66,3 +66,18 @@ func TestSightings(t *testing.T) {
 		}
 	}
 }
+
+func TestAHarmlessTestTakesThePlaceOfASecondFailure(t *testing.T) {
+	proof := Evidence{Symptom: Symptom{UnitFailed, "web.service"}, Failures: 1, Cures: 1, Isolated: true, Test: LinkTest}
+	const want = "web.service failed with the update, and not without it, and its link test failed only with the update"
+	if proof.Verdict() != AtFault || proof.Proof() != want {
+		t.Errorf("got %s: %s", proof.Verdict(), proof.Proof())
+	}
+	uncured, shared, persisted := proof, proof, proof
+	uncured.Cures, shared.Isolated, persisted.Persisted = 0, false, true
+	for name, e := range map[string]Evidence{"uncured": uncured, "one of several": shared, "persisted": persisted, "for other hosts": proof.Once()} {
+		if e.Verdict() != Suspected {
+			t.Errorf("%s: got %s", name, e.Verdict())
+		}
+	}
+}

@@ -70,5 +70,5 @@ func boundSymptom(s *verdict.Symptom) error {
 func boundEvidence(e *verdict.Evidence) error {
 	const most = 2 * (verdict.MaxTries + 1)
 	e.Failures, e.Cures, e.Shared = min(max(e.Failures, 0), most), min(max(e.Cures, 0), most), false
-	return boundSymptom(&e.Symptom)
+	return cmp.Or(boundSymptom(&e.Symptom), checkName(string(e.Test), maxID))
 }
