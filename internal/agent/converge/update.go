@@ -54,6 +54,8 @@ type UpdateStatus struct {
 	Listing bool
 	// Fault describes the newest failure: a step's error, or Probes.Failed.
 	Fault Fault
+	// PassedTests are those of Update.OpenTests that passed together with the health checks.
+	PassedTests []Test
 	// Restarts are the services that the update restarted, with their counts of automatic restarts
 	// when the health checks passed.
 	Restarts map[string]int
@@ -124,6 +126,7 @@ func (u Update) changed(p *Plan, x Outdated, canReboot bool, running string) Upd
 	if u.Then == packages.ThenNothing {
 		x.Restart = nil
 	}
+	u, x = u.sparingUnexplained(x)
 	postponed := u.postponed(x.Restart)
 	u.Units, u.Reloaded, u.Postponed = unionOfUnits(u.Units, x.Restart), nil, nil
 	if u.bringsKernel(p) {

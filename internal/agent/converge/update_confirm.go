@@ -10,7 +10,7 @@ import (
 
 // A search only narrows a failure down to one update, and a coincidence passes that test too: whatever
 // is undone when the symptom ends looks like its cause. So a host that has no second one installs each
-// culprit once more, on top of the combination that has passed.
+// culprit once more, on top of the combination that has passed, unless a harmless test has given the proof.
 
 // retest returns the second trial of a culprit, or false if none is due.
 func (s Search) retest(p *Plan) (Search, bool) {
@@ -34,7 +34,7 @@ func (s Search) retest(p *Plan) (Search, bool) {
 func (s Search) mayRetest(p *Plan, v Verdict) bool {
 	e := v.Evidence
 	switch {
-	case len(v.Units.among(p.irreversible())) > 0, e.Persisted:
+	case len(v.Units.among(p.irreversible())) > 0, e.Persisted, e.Test != "":
 		return false
 	case e.Symptom.Code.Outside(): // it has broken nothing, and the package manager has worked since
 		return len(s.Good) > 0

@@ -55,6 +55,10 @@ type Search struct {
 	// Confirm is wire.Desired.Confirm, and Retest the culprit that is on its second trial.
 	Confirm bool  `json:"confirm,omitempty"`
 	Retest  Units `json:"retest,omitempty"`
+	// Unrelated are the units that cannot have caused the newest failure. They are no suspects.
+	Unrelated Units `json:"unrelated,omitempty"`
+	// Unexplained are the symptoms that services have had with unrelated units alone. Later trials ignore those services.
+	Unexplained []verdict.Observation `json:"unexplained,omitempty"`
 }
 
 // Verdict is why some units are left out.
@@ -68,6 +72,8 @@ type Verdict struct {
 	Disturbed bool          `json:"disturbed,omitempty"`
 	After     time.Duration `json:"after_ns,omitempty"`
 	Retested  bool          `json:"retested,omitempty"`
+	// Tests are those of the Fault, until one has given its proof.
+	Tests []Test `json:"tests,omitempty"`
 }
 
 // Fault is what the executor has found out about a failed step or health check. Every field is optional.
@@ -89,6 +95,11 @@ type Fault struct {
 	Modules []string `json:"modules,omitempty"`
 	UnitLog string   `json:"unit_log,omitempty"`
 	Output  string   `json:"output,omitempty"`
+	// Unrelated are the updated packages that the service does not use. It is empty if only root can take the service
+	// down, or if what it uses is unknown.
+	Unrelated []string `json:"unrelated,omitempty"`
+	// Tests are the service's harmless tests that fail.
+	Tests []Test `json:"tests,omitempty"`
 	// Stopped are further services that are down.
 	Stopped []string `json:"stopped,omitempty"`
 	// KnockedOver are the services that may only need a start, because they went down while another one restarted.
@@ -236,7 +247,8 @@ func (s Search) withoutUndo(p *Plan, stuck Units, cause string, restored bool) S
 }
 
 // passed returns the trial that follows a successful one, or false if the search is over.
-func (s Search) passed(p *Plan) (Search, bool) {
+// tests are the harmless tests that have passed in it.
+func (s Search) passed(p *Plan, tests ...Test) (Search, bool) {
 	s.Good, s.Passed = s.Want, true
 	if s.Last {
 		return s, false
@@ -245,6 +257,7 @@ func (s Search) passed(p *Plan) (Search, bool) {
 	if !slices.Equal(next.Want, s.Want) {
 		return next, true
 	}
+	next = next.provenBy(tests)
 	next.Installations = s.Installations
 	if risked, due := next.risk(p); due {
 		return risked, true
@@ -268,7 +281,7 @@ func (s Search) abandon(v Verdict) Search {
 }
 
 func (s Search) next(p *Plan) Search {
-	suspects := s.Bad.minus(s.Good)
+	suspects := s.Bad.minus(s.Good).minus(s.Unrelated)
 	switch {
 	case len(suspects) == 1:
 		s.Verdict.Units, s.Verdict.Evidence.Isolated = suspects, true
@@ -278,10 +291,10 @@ func (s Search) next(p *Plan) Search {
 		return s.try(s.Good)
 	case len(suspects) == 0:
 		return s.try(s.stage(p))
-	case !s.Passed && len(s.Rejected) > 0: // every trial has failed, so the host may be unhealthy without any update
-		return s.try(nil)
+	case !s.Passed && len(s.Rejected) > 0: // every trial has failed, so the host may be unhealthy without any suspect
+		return s.try(s.Bad.minus(p.WithDependents(s.Bad.minus(s.Unrelated))))
 	}
-	return s.try(s.Bad.minus(s.toUndo(p, suspects)))
+	return s.try(s.Bad.minus(p.WithDependents(s.toUndo(p, suspects))))
 }
 
 // toUndo returns the suspects that the next trial does without: a lead, a guess, or else the later half.

@@ -5,6 +5,7 @@ import (
 
 	"github.com/afloat-project/afloat/internal/model/packages"
 	"github.com/afloat-project/afloat/internal/model/restart"
+	"github.com/afloat-project/afloat/internal/model/verdict"
 )
 
 // Step is the progress of a package update. An undo takes the same steps.
@@ -127,6 +128,8 @@ type OrderedUndo struct {
 	Guarded bool   `json:"guarded,omitempty"`
 	Harm    string `json:"harm,omitempty"`
 	Redoing bool   `json:"redoing,omitempty"`
+	// Outlasting is Search.Unexplained for an undo.
+	Outlasting []verdict.Observation `json:"outlasting,omitempty"`
 }
 
 // Active reports whether the update still needs the host out of rotation. u may be nil.

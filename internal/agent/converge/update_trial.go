@@ -32,14 +32,20 @@ func (u Update) VerifyWithin(usual time.Duration) time.Duration {
 	if u.Harm != "" && !u.Redoing { // both versions have had the usual time
 		return trialTime(usual)
 	}
-	if u.narrowsDown() && !u.Search.Patient && !u.Search.Last {
+	if u.hasShortTrial() {
 		return trialTime(usual)
 	}
 	return usual
 }
 
-// narrowsDown reports whether the trial has some of the new packages, after an earlier one has failed.
-func (u Update) narrowsDown() bool { return u.Search != nil && !u.Undo && u.Cause != "" }
+// narrowsDown reports whether the trial has some of the suspects, after an earlier one has failed.
+func (u Update) narrowsDown() bool { return u.Search != nil && u.Cause != "" && !u.withoutSuspects() }
+
+// withoutSuspects reports whether the trial lacks every update that may have caused the failure. The update must have a search.
+func (u Update) withoutSuspects() bool { return u.Undo || u.Search.onlyUnrelated() }
+
+// hasShortTrial reports whether the health checks of this trial have less than the usual time.
+func (u Update) hasShortTrial() bool { return u.narrowsDown() && !u.Search.Patient && !u.Search.Last }
 
 // trying begins the next trial of a search.
 func (u Update) trying(s Search, cause string) Update {
@@ -98,6 +104,8 @@ func (u Update) trialFailed(p *Plan, code reason.Code, cause string, f Fault) Up
 		return u.redoFailed(f)
 	case u.mayRedo() && harmed:
 		return u.redo(cause, f)
+	case u.outlastsUndo(p, f):
+		return u.ignoring(verdict.Observation{Symptom: f.Symptom, Text: wire.Line(cause, wire.MaxLeftOutDetail)})
 	case u.Search == nil:
 		return u.fail(cause)
 	}
@@ -124,6 +132,15 @@ func (u Update) trialFailed(p *Plan, code reason.Code, cause string, f Fault) Up
 		s = s.worked(false)
 		s.Failing = s.Failing.plus(p.containing(f.Scripts))
 	}
+	v := Verdict{Code: code, Detail: wire.Line(cause, wire.MaxLeftOutDetail), Evidence: evidence, After: f.After, Disturbed: f.Disturbed, Tests: f.Tests}
+	hadFullTime := !u.hasShortTrial()
+	s.Unrelated = p.unrelated(f)
+	if installing || u.ignores(f.Symptom.Unit) { // any package's script may fail, and an ignored service must not fail a trial for ever
+		s.Unrelated = nil
+	}
+	if s.lacksSuspects() {
+		return u.trying(s.withoutRelated(p, v, hadFullTime), cause)
+	}
 	if len(s.risked()) > 0 {
 		cause = u.withStaying(p, cause, wire.MaxLeftOutDetail)
 		return u.trying(s.riskFailed(p, Verdict{Code: code, Detail: cause, Evidence: evidence}, f, installing), cause)
@@ -133,7 +150,6 @@ func (u Update) trialFailed(p *Plan, code reason.Code, cause string, f Fault) Up
 	if u.Release != "" {
 		guesses = append(guesses, p.kernel())
 	}
-	v := Verdict{Code: code, Detail: wire.Line(cause, wire.MaxLeftOutDetail), Evidence: evidence, After: f.After, Disturbed: f.Disturbed}
 	if f.Lasting {
 		return u.trying(s.damaged(p, v, guesses...), cause)
 	}
@@ -183,18 +199,20 @@ func (u Update) bootFailed(p *Plan, code reason.Code, cause string) Update {
 }
 
 // trialPassed returns the update with its next trial, or false if the installed combination is the result.
-// slow reports whether the checks took longer than a trial may.
-func (u Update) trialPassed(p *Plan, slow bool) (Update, bool) {
+// slow reports whether the checks took longer than a trial may. tests are the harmless tests that have passed.
+func (u Update) trialPassed(p *Plan, slow bool, tests []Test) (Update, bool) {
 	if u.Search == nil {
 		return u, false
 	}
 	s := *u.Search
 	s.Entangled = s.Entangled || u.CaughtUp
-	slowWithoutUpdates := slow && u.Undo
-	if slowWithoutUpdates && s.mayHaveLackedTime() {
+	if slow && u.withoutSuspects() && s.mayHaveLackedTime() {
 		s.Patient, s.Rejected, s.Bad = true, nil, Search{}.stage(p)
 	}
-	s, more := s.passed(p)
+	if disturbed := len(u.Outside) > 0; disturbed {
+		tests = nil
+	}
+	s, more := s.passed(p, tests...)
 	if more {
 		return u.trying(s, ""), true
 	}
@@ -205,6 +223,9 @@ func (u Update) trialPassed(p *Plan, slow bool) (Update, bool) {
 // mayHaveLackedTime reports whether the search has rejected units in short trials only, and can still start again.
 func (s Search) mayHaveLackedTime() bool {
 	hadShortTrials := !s.Patient && s.Installations > 1
+	if s.onlyUnrelated() { // unlike an undo of everything, this trial counts as an installation
+		hadShortTrials = !s.Patient && s.Installations > 2
+	}
 	retested := slices.ContainsFunc(s.Rejected, func(v Verdict) bool { return v.Retested })
 	return hadShortTrials && !retested && !s.Last
 }

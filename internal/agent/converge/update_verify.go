@@ -58,7 +58,7 @@ func (t *turn) checksPassed(u Update) bool {
 	if u.Release != "" { // the reboot has renewed every service
 		u.Services.Left = nil
 	}
-	next, more := u.trialPassed(t.j.Plan, t.now-u.Since > trialTime(status.Patience))
+	next, more := u.trialPassed(t.j.Plan, t.now-u.Since > trialTime(status.Patience), status.PassedTests)
 	if more {
 		return t.advance(next, "the health checks pass with a part of the update")
 	}

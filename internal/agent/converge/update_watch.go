@@ -87,7 +87,7 @@ func (p *Plan) suspects(units Units, f Fault) Units {
 }
 
 // Suspects returns the packages of some installed sets that may have caused a symptom in rotation.
-// planOf returns nil for a set whose plan is lost.
+// It returns none if the failed service uses none of them. planOf returns nil for a set whose plan is lost.
 func Suspects(sets []InstalledSet, planOf func(InstalledSet) *Plan, f Fault) []packages.Package {
 	if f.Symptom.Code.Outside() {
 		return nil
@@ -100,9 +100,10 @@ func Suspects(sets []InstalledSet, planOf func(InstalledSet) *Plan, f Fault) []p
 			}
 		}
 	}
-	units := all.suspects(all.all(), f)
+	inReach := all.all().minus(all.unrelated(f))
+	units := all.suspects(inReach, f)
 	if len(units) == 0 {
-		units = all.all()
+		units = inReach
 	}
 	if pkgs := all.PackagesOf(units); len(pkgs) <= wire.MaxSuspects {
 		return pkgs
@@ -156,10 +157,11 @@ func (t *turn) watched() bool {
 
 // brokeLater records a failure in rotation, where the host cannot search.
 func (s Search) brokeLater(p *Plan, cause string, f Fault) Search {
-	v := Verdict{Units: p.suspects(s.Have, f), Code: reason.PackageSuspected, Detail: cause, Evidence: verdict.Evidence{Symptom: f.Symptom, Failures: 1}}
+	inReach := s.Have.minus(p.unrelated(f))
+	v := Verdict{Units: p.suspects(inReach, f), Code: reason.PackageSuspected, Detail: cause, Evidence: verdict.Evidence{Symptom: f.Symptom, Failures: 1}}
 	switch len(v.Units) {
 	case 0:
-		v.Units = s.Have
+		v.Units = inReach
 	case 1:
 		v.Code = reason.PackageUnhealthy
 	}
