@@ -28,6 +28,9 @@ func (u *Updater) Arrange(ctx context.Context, services []restart.Service, misco
 			return err
 		}
 		s.Units, s.Languages = ordered(s.Transaction, services), languagesOf(services)
+		if usages := usagesOf(services); len(usages) > 0 {
+			s.Usages, s.Restarting = usages, restarting(s.Transaction, services)
+		}
 		if !reflect.DeepEqual(s, last.arranged) {
 			tx, err := u.store.put(s, installed)
 			if err != nil {

@@ -28,6 +28,9 @@ type stored struct {
 	baseline
 	// Languages are those of the services that ran an interpreter.
 	Languages map[string]restart.Language `json:"languages,omitempty"`
+	// Usages say what each service was made of. Restarting are the changed packages that any of them runs.
+	Usages     map[string]usage `json:"usages,omitempty"`
+	Restarting []string         `json:"restarting,omitempty"`
 }
 
 const (

@@ -36,25 +36,25 @@ const (
 	maxCommand, maxComplaint = 150, 350
 )
 
-// run returns the detail of the check's failure, or "" if it passes.
-func (c check) run(ctx context.Context, run boot.Runner) (string, error) {
+// run returns the check's result. The error is for a check that could not be run.
+func (c check) run(ctx context.Context, run boot.Runner) (Result, error) {
 	job := transient.Job{Args: c.Argv, Env: c.Env, Dir: c.dir, User: c.user, MaxFiles: c.maxFiles, Limit: timeLimit}
 	if c.hook { // the shell also runs a script that has no #! line
 		job.Args = append([]string{"/bin/sh", "-c", `exec "$0"`}, c.Argv...)
 	}
 	result, err := job.Run(ctx, run)
 	if err != nil {
-		return "", servicelog.QuoteError(ctx, c.unit, err)
+		return Result{}, servicelog.QuoteError(ctx, c.unit, err)
 	}
 	// A service's user can stall a built-in test. That must not stop the host's updates.
 	if result.TimedOut && c.hook {
-		return "", errors.New("the test did not end within a minute")
+		return Result{}, errors.New("the test did not end within a minute")
 	}
 	complaint := c.Complaint(result.Status, result.Output)
 	if complaint == "" || !c.confirmed(ctx, run, job, result.Output) {
-		return "", nil
+		return Result{Passed: result.Status == 0}, nil
 	}
-	return oneLine(cmp.Or(c.Label, strings.Join(c.Argv, " ")), maxCommand) + ": " + servicelog.Quote(ctx, c.unit, oneLine(complaint, maxComplaint)), nil
+	return Result{Failure: oneLine(cmp.Or(c.Label, strings.Join(c.Argv, " ")), maxCommand) + ": " + servicelog.Quote(ctx, c.unit, oneLine(complaint, maxComplaint))}, nil
 }
 
 // confirmed reports whether a failure with some output counts.

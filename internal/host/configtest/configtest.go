@@ -54,7 +54,21 @@ type Failure struct {
 // An administrator's test that is not a valid hook is a failure. The error wraps boot.ErrForNow, and
 // is for a test that could not be run or a hook that did not end in time. The other units' failures come with it.
 func (t *Tester) Test(ctx context.Context, units []string) (failed []Failure, err error) {
-	var checks []check
+	checks, failed, err := t.checksOf(ctx, units, false)
+	results, errs := t.runAll(ctx, checks)
+	for i, r := range results {
+		if r.Failure != "" {
+			failed = append(failed, Failure{checks[i].unit, r.Failure})
+		}
+	}
+	ordering.Sort(failed, func(a, b Failure) int { return cmp.Compare(a.Unit, b.Unit) })
+	failed = slices.CompactFunc(failed, func(a, b Failure) bool { return a.Unit == b.Unit })
+	return failed, boot.ForNow(cmp.Or(err, cmp.Or(errs...)))
+}
+
+// checksOf returns the tests of some units, and the units whose test is no valid hook. alsoDown includes the
+// built-in tests of services that do not run.
+func (t *Tester) checksOf(ctx context.Context, units []string, alsoDown bool) (checks []check, failed []Failure, err error) {
 	var others []string
 	useHook := func(unit, path string) {
 		if err := hook.Check(path); err != nil {
@@ -72,6 +86,7 @@ func (t *Tester) Test(ctx context.Context, units []string) (failed []Failure, er
 	}
 	services, err := t.show(ctx, others)
 	for _, s := range services {
+		s.alsoDown = alsoDown
 		path := ""
 		for alias := range strings.FieldsSeq(s.get("Names")) {
 			path = cmp.Or(path, t.hookOf(alias))
@@ -88,15 +103,7 @@ func (t *Tester) Test(ctx context.Context, units []string) (failed []Failure, er
 			}
 		}
 	}
-	details, errs := t.runAll(ctx, checks)
-	for i, detail := range details {
-		if detail != "" {
-			failed = append(failed, Failure{checks[i].unit, detail})
-		}
-	}
-	ordering.Sort(failed, func(a, b Failure) int { return cmp.Compare(a.Unit, b.Unit) })
-	failed = slices.CompactFunc(failed, func(a, b Failure) bool { return a.Unit == b.Unit })
-	return failed, boot.ForNow(cmp.Or(err, cmp.Or(errs...)))
+	return checks, failed, err
 }
 
 // hookOf returns the path of the administrator's test for a unit or for its template, or "".
@@ -117,9 +124,9 @@ func (t *Tester) hookOf(unit string) string {
 	return ""
 }
 
-// runAll returns the detail of each check's failure, or "", and its error.
-func (t *Tester) runAll(ctx context.Context, checks []check) ([]string, []error) {
-	details, errs := make([]string, len(checks)), make([]error, len(checks))
+// runAll returns the result and the error of each check.
+func (t *Tester) runAll(ctx context.Context, checks []check) ([]Result, []error) {
+	results, errs := make([]Result, len(checks)), make([]error, len(checks))
 	slots := make(chan struct{}, maxRunning)
 	var running sync.WaitGroup
 	for i, c := range checks {
@@ -130,12 +137,12 @@ func (t *Tester) runAll(ctx context.Context, checks []check) ([]string, []error)
 			if c.hook || run == nil {
 				run = t.Run
 			}
-			details[i], errs[i] = c.run(ctx, run)
+			results[i], errs[i] = c.run(ctx, run)
 			if errs[i] != nil {
 				errs[i] = fmt.Errorf("test the configuration of %s: %w", c.unit, errs[i])
 			}
 		})
 	}
 	running.Wait()
-	return details, errs
+	return results, errs
 }

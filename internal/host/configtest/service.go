@@ -23,6 +23,8 @@ import (
 type service struct {
 	root, unit string
 	properties map[string][]string
+	// alsoDown is set if it is to be tested even if it does not run.
+	alsoDown bool
 }
 
 // isolation are the properties that give a service other files or another network than a test would see.
@@ -53,7 +55,7 @@ func (t *Tester) show(ctx context.Context, units []string) ([]service, error) {
 	}
 	var services []service
 	for i, block := range blocks {
-		s := service{t.Root, units[i], map[string][]string{}}
+		s := service{root: t.Root, unit: units[i], properties: map[string][]string{}}
 		for _, line := range linesOf(block) {
 			key, value, _ := strings.Cut(line, "=")
 			s.properties[key] = append(s.properties[key], value)
@@ -104,7 +106,8 @@ type start struct {
 // checks returns the service's built-in tests.
 func (s service) checks() []check {
 	running := s.get("ActiveState") == "active" || s.get("ActiveState") == "reloading"
-	if s.setsAny(isolation) || !running { // a stopped service has lost its runtime directories
+	testableDown := s.alsoDown && s.get("RuntimeDirectory") == "" // a stopped service has lost its runtime directories
+	if s.setsAny(isolation) || (!running && !testableDown) {
 		return nil
 	}
 	c, ok := s.configured()

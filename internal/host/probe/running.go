@@ -30,6 +30,8 @@ type running struct {
 	listens           bool
 	// caller is set if this process runs in it, as when cron or a management agent has started an update.
 	caller bool
+	// unprivileged is restart.Service.Unprivileged.
+	unprivileged bool
 	// mapped has the files that it runs code from, and when each was replaced, if it was.
 	mapped map[string]time.Time
 }
@@ -94,6 +96,8 @@ func (r *running) read(processes []systemd.Process, files *fileCache) error {
 			r.addProgram(p)
 		}
 	}
+	mapsKnown := len(r.mapped) > 0 && !files.spent()
+	r.unprivileged = mapsKnown && processes[main].UID != 0 && processes[main].Program != ""
 	return nil
 }
 

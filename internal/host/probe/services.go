@@ -233,6 +233,7 @@ func (r *running) describe(owners map[string][]string, exempt reason.Code, uses 
 	s.Owners = packagesOf(owners, slices.Concat(r.programs, r.ownFiles()))
 	if uses {
 		s.Uses = packagesOf(owners, slices.Collect(maps.Keys(r.mapped)))
+		s.Programs, s.Unprivileged = r.programs, r.unprivileged
 	}
 	return s
 }
