@@ -89,6 +89,10 @@ func accuses(l packages.LeftOut) bool {
 // takeOutside shows what others have stopped or unmounted during an order.
 func (r *runner) takeOutside(troubles []converge.Trouble) {
 	for _, t := range troubles {
+		if t.Fault.Symptom.Code == verdict.Unexplained {
+			r.fail(Broken, t.Detail+`; the other updates stay; if one of them is the cause, run "afloat-agent undo PACKAGE"`)
+			continue
+		}
 		if r.run.Outside = union(r.run.Outside, []string{t.Detail}); t.Unverified {
 			r.fail(Incomplete, "the updates stay, but are not verified: "+t.Detail)
 		}
@@ -193,6 +197,9 @@ func undoOf(set converge.InstalledSet, changes []pkgmgr.Change, then packages.Th
 func (r *runner) takeUndo(o order, last converge.Action) error {
 	u := r.journal().Update
 	r.takeServices(u)
+	if len(u.Unexplained()) > 0 {
+		r.takeOutside(u.Outside)
+	}
 	if u.Redone() {
 		r.fail(Failed, last.Reason+"; --force undoes the update all the same")
 		return nil
@@ -209,7 +216,8 @@ func (r *runner) takeUndo(o order, last converge.Action) error {
 		return nil
 	}
 	if o.Tests != "" {
-		if err := r.noteUndo(o.Tests, last.Phase == wire.PhaseApplied && !u.Persisted); err != nil {
+		persisted := u.Persisted || len(u.Unexplained()) > 0
+		if err := r.noteUndo(o.Tests, last.Phase == wire.PhaseApplied && !persisted); err != nil {
 			return err
 		}
 	}

@@ -62,6 +62,10 @@ func (w Watch) AfterLook(l Look, s Settings) Watch {
 	}
 	for i, o := range found {
 		counts := i < len(l.Certain) || w.seen.of(o.Symptom).Lasts(false)
+		justUnexplained := len(unexplained(troubles)) > len(w.Unexplained())
+		if o.Code.OfCheck() && justUnexplained { // the next look decides whether that service excuses it
+			continue
+		}
 		if counts && !stands(troubles, o.Symptom) && hasRoom(troubles, o.Symptom) {
 			troubles = append(troubles, l.newTrouble(o.Symptom, found))
 		}
@@ -107,7 +111,7 @@ func (w Watch) outsideIn(l Look) (found []verdict.Observation) {
 // sortChecks divides the failing checks into those that count, and those that a foreign stop or start may explain.
 // A server holds its rollout meanwhile. A lone host extends its watch, and counts them after verify-within.
 func (w Watch) sortChecks(l Look, s Settings) (counted, excused []verdict.Observation) {
-	disturbed := len(l.Stops) > 0 || l.Starting
+	disturbed := len(l.Stops) > 0 || len(w.Unexplained()) > 0 || l.Starting
 	patient := !s.Lone || l.Elapsed < s.Proven+s.Within
 	for _, o := range l.Checks {
 		if disturbed && patient && !w.Stands(o.Symptom) {
@@ -154,6 +158,9 @@ func (l Look) newTrouble(symptom verdict.Symptom, found []verdict.Observation) c
 	}
 	t.Fault.Symptom = symptom
 	t.Suspects = converge.Suspects(l.Sets, l.PlanOf, t.Fault)
+	if len(t.Suspects) == 0 && len(t.Fault.Unrelated) > 0 {
+		return t.AsUnexplained()
+	}
 	return t
 }
 

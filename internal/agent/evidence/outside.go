@@ -16,10 +16,16 @@ type Stop struct {
 	Age  time.Duration
 	// Requested is unset if the service has exited by itself, or was told to without systemd.
 	Requested bool
+	// Unexplained is set for a failure that counts as a stop, because no update that the service uses explains it.
+	// It describes that failure.
+	Unexplained string
 }
 
 // Observation returns the stop as a symptom.
 func (s Stop) Observation() verdict.Observation {
+	if s.Unexplained != "" {
+		return verdict.Observation{Symptom: verdict.Symptom{Code: verdict.Unexplained, Unit: s.Unit}, Text: converge.UnexplainedDetail(s.Unexplained)}
+	}
 	text := "unit " + s.Unit + " was stopped by someone else"
 	if !s.Requested {
 		text = "unit " + s.Unit + " has exited without an error"
@@ -87,7 +93,8 @@ func (e Examination) outside(u *converge.Update, failing []verdict.Observation) 
 	}
 	for _, stop := range e.Stops {
 		t := outsideTrouble(u.Nonce, stop.Observation())
-		t.Holds, t.Unverified = true, !stop.Requested && slices.Contains(e.Touched, stop.Unit)
+		mayHaveQuit := !stop.Requested && slices.Contains(e.Touched, stop.Unit)
+		t.Holds, t.Unverified = true, mayHaveQuit || stop.Unexplained != ""
 		troubles = append(troubles, withUnverified(t, failing))
 	}
 	for _, o := range e.Unmounted {

@@ -10,7 +10,7 @@ type sightings map[verdict.Symptom]verdict.Sightings
 
 // keyOf returns what identifies a symptom from one look to the next. A service can fail in several ways.
 func keyOf(s verdict.Symptom) verdict.Symptom {
-	if s.Unit != "" && !s.Code.Outside() {
+	if s.Unit != "" && s.Code.Unhealthy() {
 		s.Code = verdict.UnitFailed
 	}
 	return s

@@ -97,6 +97,18 @@ func stands(troubles []converge.Trouble, symptom verdict.Symptom) bool {
 	return slices.ContainsFunc(troubles, func(t converge.Trouble) bool { return keyOf(t.Fault.Symptom) == keyOf(symptom) })
 }
 
+// Unexplained returns the services whose failure no update explains. The checks treat them as stopped by someone else.
+func (w Watch) Unexplained() []Stop { return unexplained(w.Troubles) }
+
+func unexplained(troubles []converge.Trouble) (stops []Stop) {
+	for _, t := range troubles {
+		if t.Fault.Symptom.Code == verdict.Unexplained {
+			stops = append(stops, Stop{Unit: t.Fault.Symptom.Unit, Unexplained: t.Detail})
+		}
+	}
+	return stops
+}
+
 // Holds reports whether any trouble is more than news.
 func (w Watch) Holds() bool { return slices.ContainsFunc(w.Troubles, holds) }
 

@@ -87,6 +87,7 @@ func (h *Executor) sortDowns(ctx context.Context, now time.Duration, wrong []ver
 		h.log.Warn("cannot find out who has stopped services", "err", err)
 		return false
 	}
+	downs = excusingUnexplained(j, downs, scope)
 	changed = !slices.Equal(downs.Ignored(), u.downs.Ignored())
 	u.downs, u.stops, u.jobs, u.touched = downs, downs.Within(scope.Running), downs.Within(scope.Jobs()), scope.Touched
 	return changed
@@ -95,7 +96,7 @@ func (h *Executor) sortDowns(ctx context.Context, now time.Duration, wrong []ver
 // addOthers adds to an examination what sortDowns and the comparison have found of other people's doing.
 func (h *Executor) addOthers(ctx context.Context, e *evidence.Examination) {
 	u, j := h.hands.updating, &h.Journal.State
-	stops := stopsOf(u.stops)
+	stops := markingUnexplained(j, stopsOf(u.stops))
 	e.Stops, e.Jobs, e.Touched = stops, stopsOf(u.jobs), u.touched
 	e.Unmounted, e.MountedByHand = h.hands.damage.unmounted, h.hands.damage.temporary
 	e.OtherChecksFail = func() bool { return h.FailsChecks(ctx, h.checksBeside(j, j.ActionChecks.Checks, stops)) }

@@ -332,6 +332,8 @@ func (h *Executor) stepFault(ctx context.Context, j *converge.Journal, x *conver
 		f := p.ServiceFault(ctx, u.Of, failed[0].Unit)
 		f.Service, f.UnitLog = "", failed[0].Detail // it still runs
 		f.Symptom = verdict.Symptom{Code: verdict.ConfigFails, Unit: failed[0].Unit}
+		f.Unrelated = p.Unrelated(ctx, []converge.InstalledSet{u.Of}, failed[0].Unit)
+		f.Tests, f.Disturbed = h.failedTests(ctx, j, f.Symptom, true), h.foreignStop(ctx, j) != nil
 		return f, err
 	}
 	_, ofHook := errors.AsType[*converge.HookError](err)
@@ -352,6 +354,7 @@ func (h *Executor) stepFault(ctx context.Context, j *converge.Journal, x *conver
 	broken := p.ServiceFault(ctx, u.Of, down.Service)
 	broken.Code, broken.Output, broken.Owners = reason.PackageUnhealthy, f.Output, append(broken.Owners, f.Owners...)
 	broken.Symptom, broken.Scripts, broken.Restored = down.Observation().Symptom, f.Scripts, f.Restored
+	broken.Tests, broken.Disturbed = h.failedTests(ctx, j, broken.Symptom, true), len(downs.Within(scope.Running)) > 0
 	return broken, fmt.Errorf("%s%w: %w", converge.Unhealthy, down, err)
 }
 
@@ -467,6 +470,10 @@ func (h *Executor) probeFault(ctx context.Context, r evidence.Result) (f converg
 		}
 	}
 	f.Symptom, f.After, f.Disturbed, f.KnockedOver = r.Symptom, r.After, r.Disturbed, u.downs.KnockedOver()
+	if p != nil {
+		f.Unrelated = h.unrelatedTo(ctx, of, r.Symptom)
+		f.Tests = h.failedTests(ctx, &h.Journal.State, r.Symptom, f.Service != "")
+	}
 	if r.Symptom.Code == verdict.NetworkLost && p != nil {
 		for _, name := range slices.Sorted(maps.Keys(u.round.Restarts)) {
 			if service := p.ServiceFault(ctx, of, name); !slices.ContainsFunc(service.Libraries, packages.DataStoreProgram) {

@@ -189,6 +189,10 @@ func (h *Executor) noteUpdateResult(ctx context.Context, r evidence.Result) {
 	if r.Failed != "" {
 		h.hands.seen.update.Fault = h.probeFault(ctx, r)
 	}
+	h.hands.seen.update.PassedTests = nil
+	if r.Known && r.Failed == "" {
+		h.hands.seen.update.PassedTests = h.passedTests(ctx, j.Update)
+	}
 	if r.Known && h.hands.Packages != nil {
 		_, scope := h.scopeOf(j)
 		h.hands.seen.update.Downtime = h.hands.Packages.Downtime(ctx, j.Update.Of, h.beganAt(j), scope.Touched, u.downs.Ignored())

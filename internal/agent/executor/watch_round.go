@@ -21,7 +21,11 @@ func (h *Executor) watchRound(ctx context.Context, j *converge.Journal, sets []c
 	}
 	p := h.hands.Packages
 	l := evidence.Look{Sets: sets, PlanOf: p.PlanOf}
-	l.FaultOf = func(unit string) converge.Fault { return p.ServiceFault(ctx, sets[len(sets)-1], unit) }
+	l.FaultOf = func(unit string) converge.Fault {
+		f := p.ServiceFault(ctx, sets[len(sets)-1], unit)
+		f.Unrelated = p.Unrelated(ctx, sets, unit)
+		return f
+	}
 	exited, err := p.Exited(ctx, r.exits, time.Now())
 	for _, t := range exited {
 		l.Certain = append(l.Certain, t.Observation())
@@ -83,7 +87,7 @@ func (h *Executor) lookAtHost(ctx context.Context, j *converge.Journal, s *watch
 	l.Restarted, l.Followed, l.Unmounted = d.restarted, downs.Followed, d.unmounted
 	l.Stops = s.RelevantStops(stopsOf(downs.Foreign), l.Elapsed)
 	checks := j.ChecksOf(l.Sets)
-	beside := h.checksBeside(j, checks, l.Stops)
+	beside := h.checksBeside(j, checks, slices.Concat(l.Stops, s.Unexplained()))
 	l.ChecksLeftOut = len(beside) < len(checks)
 	l.Checks = slices.Concat(h.hostChecks(ctx), verdict.Observe(verdict.PolicyCheck, "", h.failingChecks(ctx, beside)...))
 	return d.lost, nil
