@@ -126,4 +126,5 @@ func TestNoiseReachOfAKilledService(t *testing.T) {
 		t.Errorf("the next run exited with %d", code)
 	}
 	c.hasPackage(h, "receipt", newApp)
+	c.script(h, "afloat-agent undo tool; systemctl is-active kiosk") // as the result advises
 }

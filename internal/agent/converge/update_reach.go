@@ -91,6 +91,8 @@ func (s Search) withoutRelated(p *Plan, v Verdict, hadFullTime bool) Search {
 	s.Rejected, s.Bad, s.Good = others, nil, s.Good.minus(p.WithDependents(v.Units))
 	if unexplained {
 		s.Unexplained, s.Unrelated = append(slices.Clip(s.Unexplained), verdict.Observation{Symptom: symptom, Text: v.Detail}), nil
+	}
+	if unexplained && s.Symptom == symptom { // the next trials do not follow that service
 		s.Symptom = verdict.Symptom{}
 	}
 	next := s.next(p)
@@ -103,9 +105,10 @@ func (s Search) withoutRelated(p *Plan, v Verdict, hadFullTime bool) Search {
 // outlastsUndo reports whether a service still fails after a lone host has undone all that it uses of the newest update.
 // Such a host has no operator to release it, so it must not stop patching for that.
 func (u Update) outlastsUndo(p *Plan, f Fault) bool {
+	byLoneHost := IsLocal(u.Nonce) && !u.Guarded
 	ofNewest := len(u.Undoes) == 1 && p.isFor(u.Undoes[0].Of.Nonce)
 	checksFailed := u.Step == StepVerify && !u.ignores(f.Symptom.Unit)
-	if !IsLocal(u.Nonce) || u.Guarded || !ofNewest || !checksFailed {
+	if !byLoneHost || !ofNewest || !checksFailed {
 		return false
 	}
 	unrelated, undo := p.unrelated(f), u.Undoes[0]
