@@ -11586,6 +11586,9 @@ components:
         shared:
           description: "`shared` is set if hosts without the update have the symptom too."
           type: boolean
+        test:
+          description: "`test` is \"config\" or \"link\" if that test of the symptom's service failed with the update, and passed without it."
+          type: string
     UpdateFailure:
       description: UpdateFailure is a group of package updates that one host could not install or keep.
       type: object

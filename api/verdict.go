@@ -25,6 +25,8 @@ type UpdateEvidence struct {
 	Passed bool `json:"passed,omitempty"`
 	// Shared is set if hosts without the update have the symptom too.
 	Shared bool `json:"shared,omitempty"`
+	// Test is "config" or "link" if that test of the symptom's service failed with the update, and passed without it.
+	Test string `json:"test,omitempty"`
 }
 
 // HostTrouble is a lasting symptom of a host within the watch period of its package updates.
