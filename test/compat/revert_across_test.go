@@ -3,11 +3,15 @@ package compat
 import (
 	"os"
 	"path/filepath"
+	"slices"
 	"syscall"
 	"testing"
 
 	"github.com/afloat-project/afloat/api"
 )
+
+// firstWithRevertCanaries is the first release that reverts one host before the others.
+const firstWithRevertCanaries = "e6623aac"
 
 // TestRevertAcrossUpgrade replaces a release's server while it reverts a package rollout. One host is done, one is
 // in the middle of its undo and gets today's agent, and one has not begun and keeps the release's agent.
@@ -34,7 +38,11 @@ func TestRevertAcrossUpgrade(t *testing.T) {
 			hosts[2].kill()
 			pipe := filepath.Join(w.dir, hosts[1].name, "var/lib/dpkg/status.new")
 			check(t, syscall.Mkfifo(pipe, 0o600))
-			w.afloat("rollout", "revert", "r1", "--reason", "test")
+			revert := []string{"rollout", "revert", "r1", "--reason", "test"}
+			if slices.Contains(since(firstWithRevertCanaries), release) { // the others would wait for a canary that hangs
+				revert = append(revert, "--urgent")
+			}
+			w.afloat(revert...)
 			w.until("the first host to revert", func() bool { return w.rollout("r1").Waves[0].Phases[string(api.HostReverted)] == 1 })
 			w.has(hosts[1].name, "curl 2")
 			kill()
