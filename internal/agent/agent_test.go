@@ -278,6 +278,7 @@ func TestKernelRefusalFailsOnce(t *testing.T) {
 }
 
 func TestAfterABoot(t *testing.T) {
+	t.Parallel()
 	s := startServer(t)
 	pub := newPublisher(t)
 	t.Run("proven re-applies without the server", func(t *testing.T) {

@@ -25,6 +25,7 @@ func (p *packageHost) trustsKexec() {
 }
 
 func TestBootWayThatBreaksTheHostIsDropped(t *testing.T) {
+	t.Parallel()
 	for name, c := range map[string]struct {
 		way            wire.BootWay
 		fault, release string

@@ -96,6 +96,7 @@ func TestBootWayOfAnUpdate(t *testing.T) {
 }
 
 func TestBootWayBackIsTheFirmware(t *testing.T) {
+	t.Parallel()
 	for _, fault := range []string{"hangs", "unhealthy"} {
 		t.Run(fault, func(t *testing.T) {
 			p := newPackageHost(t)

@@ -15,6 +15,7 @@ import (
 // restored from a backup, shows it the order that proves its epoch, and takes
 // its orders again once root at the host says so, with its permits.
 func TestServerThatFellBehind(t *testing.T) {
+	t.Parallel()
 	h := joined(t, startServer(t), newPublisher(t))
 	h.start()
 	one := h.server.publish(h.bundle(agenttest.Module{Name: "one"}))

@@ -38,6 +38,7 @@ func (h *testHost) inPlace(m agenttest.Modules, want string, times int) {
 
 // TestExchangesAModule while the host goes on with its work.
 func TestExchangesAModule(t *testing.T) {
+	t.Parallel()
 	h, modules := ableToExchange(t)
 	log := filepath.Join(t.TempDir(), "log")
 	path := filepath.Join(h.folder.Config, "drain.d/10-say")
@@ -61,6 +62,7 @@ func TestExchangesAModule(t *testing.T) {
 }
 
 func TestModuleThatOthersUse(t *testing.T) {
+	t.Parallel()
 	h, modules := ableToExchange(t)
 	must(t, modules.Hold("module raid1"))
 	h.exchange(1, "lab-2")
@@ -71,6 +73,7 @@ func TestModuleThatOthersUse(t *testing.T) {
 // TestAgentEndsInAnExchange: the next one first ends what makes I/O wait, whatever is
 // ordered now, and then carries out the order.
 func TestAgentEndsInAnExchange(t *testing.T) {
+	t.Parallel()
 	h, modules := ableToExchange(t)
 	must(t, modules.Cut(true))
 	h.exchange(1, "lab-2")

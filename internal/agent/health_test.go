@@ -8,6 +8,7 @@ import (
 )
 
 func TestQuorumMemberReportsItsHealth(t *testing.T) {
+	t.Parallel()
 	h, _ := ableToRestart(t)
 	var broken atomic.Bool
 	checks := checkedService(t, broken.Load)

@@ -55,6 +55,7 @@ func TestAloneBlocksABadVersionUntilANewerOne(t *testing.T) {
 
 // Each kill hits a new pair of versions on the same host, so the test also shows that nothing piles up.
 func TestAloneKilledAtEveryStep(t *testing.T) {
+	t.Parallel()
 	for _, place := range []string{"between steps", "in a step"} {
 		for _, cut := range []bool{false, true} {
 			t.Run(fmt.Sprintf("%s/power cut %v", place, cut), func(t *testing.T) {
@@ -136,6 +137,7 @@ func TestAloneUndoesALateFailure(t *testing.T) {
 }
 
 func TestAloneTriesAKernelOnce(t *testing.T) {
+	t.Parallel()
 	for _, reboot := range []string{"in the run", "in a later run", "by the administrator"} {
 		for _, kernel := range []string{"works", "panics", "is unhealthy"} {
 			t.Run(reboot+"/"+kernel, func(t *testing.T) {
@@ -236,6 +238,7 @@ func TestAloneObstacles(t *testing.T) {
 }
 
 func TestAloneStaysDrainedWhileBroken(t *testing.T) {
+	t.Parallel()
 	for _, way := range []string{"repair", "accept"} {
 		t.Run(way, func(t *testing.T) {
 			l := newLoneHost(t, web2)

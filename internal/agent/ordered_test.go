@@ -61,6 +61,7 @@ func (h *testHost) isDefault(b agenttest.Boots, want string) {
 }
 
 func TestRebootsIntoAnotherKernel(t *testing.T) {
+	t.Parallel()
 	h, loader := ableToReboot(t)
 	h.rebootInto(1, otherKernel)
 	h.goesDown()
@@ -72,6 +73,7 @@ func TestRebootsIntoAnotherKernel(t *testing.T) {
 }
 
 func TestKernelThatDoesNotComeUp(t *testing.T) {
+	t.Parallel()
 	h, loader := ableToReboot(t)
 	must(t, loader.Break(otherKernel))
 	h.rebootInto(1, otherKernel)
@@ -97,6 +99,7 @@ func TestWhatIsInTheWayOfAReboot(t *testing.T) {
 
 // TestKexec: the boot loader has no part in it, and boots the old kernel if that does not work out.
 func TestKexec(t *testing.T) {
+	t.Parallel()
 	for _, broken := range []bool{false, true} {
 		h, loader := ableToReboot(t)
 		old := agenttest.DefaultID().Release
@@ -121,6 +124,7 @@ func TestKexec(t *testing.T) {
 // TestLeavesRotationForAReboot: the owner's hooks are asked before the host goes down,
 // and told when it is back. One that does not agree is named, and the host stays up.
 func TestLeavesRotationForAReboot(t *testing.T) {
+	t.Parallel()
 	h, _ := ableToReboot(t)
 	dir := t.TempDir()
 	for name, script := range map[string]string{
@@ -148,6 +152,7 @@ func TestLeavesRotationForAReboot(t *testing.T) {
 
 // TestKernelThatDoesNotProveItself: the host goes back by itself, and needs no server for that.
 func TestKernelThatDoesNotProveItself(t *testing.T) {
+	t.Parallel()
 	for _, why := range []string{"the service does not answer", "the server is unreachable"} {
 		t.Run(why, func(t *testing.T) {
 			h, loader := ableToReboot(t)

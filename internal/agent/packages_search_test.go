@@ -37,6 +37,7 @@ func codesOf(groups []packages.LeftOut) map[string]reason.Code {
 }
 
 func TestPackagesGoInWithoutTheCulprit(t *testing.T) {
+	t.Parallel()
 	for version, code := range map[string]reason.Code{failsToStart: reason.PackageUnhealthy, failsProbe: reason.PackageUnhealthy, failsPostinst: reason.PackageInstallFailed} {
 		t.Run(version, func(t *testing.T) {
 			p := newPackageHost(t)

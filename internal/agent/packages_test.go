@@ -194,6 +194,7 @@ func TestPackagesInstallSurvivesOrdersAndTheStopFile(t *testing.T) {
 
 // The agent's own upgrade is the case of a kill during the installation.
 func TestPackagesCrashAtEveryStep(t *testing.T) {
+	t.Parallel()
 	for version, steps := range map[string]int{"2": 5, failsToStart: 7} {
 		for step := 1; step <= steps; step++ {
 			for _, cut := range []bool{false, true} {

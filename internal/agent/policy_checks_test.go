@@ -34,6 +34,7 @@ func (h *testHost) checkedRestart(checks wire.HealthChecks) wire.Desired {
 }
 
 func TestPolicyCheckStopsAChangeButNoRevert(t *testing.T) {
+	t.Parallel()
 	h, units := ableToRestart(t)
 	d := h.checkedRestart(checkedService(t, func() bool { return true }))
 	h.server.order(d)
@@ -47,6 +48,7 @@ func TestPolicyCheckStopsAChangeButNoRevert(t *testing.T) {
 }
 
 func TestPolicyCheckThatTheDrainFails(t *testing.T) {
+	t.Parallel()
 	h, units := ableToRestart(t)
 	marker, hook := filepath.Join(t.TempDir(), "drained"), filepath.Join(h.folder.Config, "drain.d", "mark")
 	must(t, os.MkdirAll(filepath.Dir(hook), 0o755))
@@ -59,6 +61,7 @@ func TestPolicyCheckThatTheDrainFails(t *testing.T) {
 }
 
 func TestPolicyCheckOutlivesOrderAndAgent(t *testing.T) {
+	t.Parallel()
 	h, units := ableToRestart(t)
 	var repaired atomic.Bool
 	h.server.order(h.checkedRestart(checkedService(t, func() bool { n, _ := units.Runs(); return n > 1 && !repaired.Load() })))
@@ -76,6 +79,7 @@ func TestPolicyCheckOutlivesOrderAndAgent(t *testing.T) {
 }
 
 func TestPolicyCheckAfterAReboot(t *testing.T) {
+	t.Parallel()
 	h, loader := ableToReboot(t)
 	d := h.desired(1, "")
 	d.Order(wire.ActionReboot, otherKernel, "n1")

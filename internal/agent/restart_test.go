@@ -37,6 +37,7 @@ func (h *testHost) runs(u agenttest.Units, want int) {
 
 // TestRestartsAUnit out of rotation, once.
 func TestRestartsAUnit(t *testing.T) {
+	t.Parallel()
 	h, units := ableToRestart(t)
 	log := filepath.Join(t.TempDir(), "log")
 	for _, name := range []string{"drain.d/10-say", "return.d/10-say"} {
@@ -73,6 +74,7 @@ func TestNotAgainAfterALostJournal(t *testing.T) {
 }
 
 func TestUnitThatDoesNotComeBack(t *testing.T) {
+	t.Parallel()
 	h, units := ableToRestart(t)
 	must(t, units.Kill("web.service"))
 	h.restartUnit(1, "web.service")
@@ -88,6 +90,7 @@ func TestUnitThatDoesNotComeBack(t *testing.T) {
 // TestAgentEndsInARestart before it knows whether that was done: the next one finds out,
 // and does not restart the unit again. Nor does it after a boot.
 func TestAgentEndsInARestart(t *testing.T) {
+	t.Parallel()
 	for _, boots := range []bool{false, true} {
 		h, units := ableToRestart(t)
 		must(t, units.Stick(true))
@@ -116,6 +119,7 @@ func TestAgentEndsInARestart(t *testing.T) {
 }
 
 func TestSomebodyObjectsToARestart(t *testing.T) {
+	t.Parallel()
 	h, units := ableToRestart(t)
 	must(t, agenttest.Checks{Kernel: h.kernel}.Object("packages are being installed"))
 	h.restartUnit(1, "web.service")

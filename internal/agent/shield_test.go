@@ -55,6 +55,7 @@ func (h *testHost) blocks(generation uint64, want bool) {
 }
 
 func TestStolenServerBlocksNothingVital(t *testing.T) {
+	t.Parallel()
 	h := ableToShield(t)
 	generation := uint64(0)
 	for order, why := range map[string]string{
@@ -70,6 +71,7 @@ func TestStolenServerBlocksNothingVital(t *testing.T) {
 
 // TestBlockFollowsTheFix: it is back when the fix comes off, though the server says it is lifted.
 func TestBlockFollowsTheFix(t *testing.T) {
+	t.Parallel()
 	h := ableToShield(t)
 	h.shield(1, "r1/not_installed,rds/0/fixed")
 	r := h.wait(wire.PhaseApplied, 1, "")
@@ -84,6 +86,7 @@ func TestBlockFollowsTheFix(t *testing.T) {
 }
 
 func TestFailedProbesLiftTheBlock(t *testing.T) {
+	t.Parallel()
 	h := ableToShield(t)
 	id, err := h.kernel.Kernel()
 	must(t, err)

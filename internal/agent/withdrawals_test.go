@@ -68,6 +68,7 @@ func TestWithdrawnByItsPublisher(t *testing.T) {
 
 // TestPublisherResetsTheEpoch: hosts that refuse a server's orders heed their publisher.
 func TestPublisherResetsTheEpoch(t *testing.T) {
+	t.Parallel()
 	h := joined(t, startServer(t), newPublisher(t))
 	h.start()
 	d := h.desired(9, "")

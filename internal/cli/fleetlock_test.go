@@ -19,6 +19,7 @@ import (
 // TestKilledServerKeepsFleetLocks has 50 hosts reboot by FleetLock, while the server is
 // killed again and again: never more are out than may be, and all get through.
 func TestKilledServerKeepsFleetLocks(t *testing.T) {
+	t.Parallel()
 	const hosts, slots, kills = 50, 3, 3
 	seed := uint64(time.Now().UnixNano())
 	t.Logf("seed %d", seed)

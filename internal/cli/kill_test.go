@@ -36,6 +36,7 @@ const killHosts = 4
 // rollout must end as it would have undisturbed, and no host may load twice
 // for one boot and generation.
 func TestKilledServerEndsRolloutsRight(t *testing.T) {
+	t.Parallel()
 	rounds := 15
 	if testing.Short() {
 		rounds = 3

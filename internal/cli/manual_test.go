@@ -19,6 +19,7 @@ import (
 
 // TestManual runs the examples of the how-to pages on operating the server and the publisher.
 func TestManual(t *testing.T) {
+	t.Parallel()
 	testscript.Run(t, manualParams(t, "testdata/manual"))
 }
 

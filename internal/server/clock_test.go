@@ -36,6 +36,7 @@ func (m *machine) pass(d, set time.Duration) {
 // TestSetClockEndsNoSoak: a wall clock that is set neither ends a soak nor freezes
 // the rollout, and windows wait with the reason.
 func TestSetClockEndsNoSoak(t *testing.T) {
+	t.Parallel()
 	m := &machine{wall: time.Now(), up: time.Hour}
 	s := start(t, t.TempDir(), func(c *Config) { c.clock = m.clock("a") })
 	g, _ := s.readyForRollout(t)
@@ -138,6 +139,7 @@ func TestHostFromSnapshot(t *testing.T) {
 // TestRebootEndsNoSoak: a machine that comes back with a wall clock an hour ahead
 // ends no soak, also when the server is restarted once more.
 func TestRebootEndsNoSoak(t *testing.T) {
+	t.Parallel()
 	m := &machine{wall: time.Now(), up: time.Hour}
 	s := start(t, t.TempDir(), func(c *Config) { c.clock = m.clock("a") })
 	g := s.readyToPatch(t)

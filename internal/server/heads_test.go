@@ -23,6 +23,7 @@ import (
 // Each new head reaches every witness, also one that was out of reach at first,
 // and what they have proves the trail.
 func TestWitnessesGetTheHeads(t *testing.T) {
+	t.Parallel()
 	lines := make(chan string, 100)
 	var failed atomic.Bool
 	web := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {

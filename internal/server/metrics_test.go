@@ -14,6 +14,7 @@ const measuredPolicy = "name: p\ntarget: {live: p}\nwaves: [{size: 100%, soak: 1
 
 // TestMetricsThatNobodyKnowsHold: no host is told to start.
 func TestMetricsThatNobodyKnowsHold(t *testing.T) {
+	t.Parallel()
 	store, err := metrics.Open("http://127.0.0.1:1")
 	check(t, err)
 	s := start(t, t.TempDir(), func(c *Config) { c.Metrics = store })

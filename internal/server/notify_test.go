@@ -44,6 +44,7 @@ func (m *mailbox) has(what string) bool {
 
 // TestNotifies: each message comes once and in order, also when the first try fails and the server starts anew.
 func TestNotifies(t *testing.T) {
+	t.Parallel()
 	box, dir := &mailbox{}, t.TempDir()
 	with := func(c *Config) { c.Notify = []notify.Channel{box.channel()} }
 	s := start(t, dir, with)

@@ -24,6 +24,7 @@ func TestPanicInQueryFailsOnlyThatQuery(t *testing.T) {
 }
 
 func TestPanicInDecisionHoldsTheRollout(t *testing.T) {
+	t.Parallel()
 	s := start(t, t.TempDir(), nil)
 	g := s.readyToPatch(t)
 	id, err := s.Command(t.Context(), operator, state.Command{Verb: state.Start, Policy: onePolicy})

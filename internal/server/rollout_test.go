@@ -172,6 +172,7 @@ func TestLostTailIsMadeUpFor(t *testing.T) {
 // TestStartFromSnapshot: a start needs the newest snapshot that is whole and the
 // events behind it; there are no others.
 func TestStartFromSnapshot(t *testing.T) {
+	t.Parallel()
 	t.Run("whole", func(t *testing.T) { startFromSnapshot(t, false) })
 	t.Run("damaged", func(t *testing.T) { startFromSnapshot(t, true) })
 }
@@ -244,6 +245,7 @@ func startFromSnapshot(t *testing.T, damaged bool) {
 // A server that was restarted knows of no host that it lives until it speaks: a
 // dead one gets no order, and the others wait for no more than their own word.
 func TestRestartedServerWaitsToHear(t *testing.T) {
+	t.Parallel()
 	s := start(t, t.TempDir(), nil)
 	g, _ := s.readyForRollout(t)
 	dead := s.join(t, enrol.TokenOptions{Mode: fleet.ModeAct})

@@ -110,6 +110,7 @@ const twoWaves = "name: p\ntarget: {live: p}\nwaves:\n  - {name: one, size: 1, s
 // One stop for everything reaches real agents while the store hangs and the
 // owner with it; nothing is decided until it is lifted, by a restart neither.
 func TestStopAllWhileTheStoreHangs(t *testing.T) {
+	t.Parallel()
 	_, key, err := ed25519.GenerateKey(nil)
 	if err != nil {
 		t.Fatal(err)
@@ -181,6 +182,7 @@ func TestStopAllWhileTheStoreHangs(t *testing.T) {
 }
 
 func TestStopAllSurvivesARestart(t *testing.T) {
+	t.Parallel()
 	dir := t.TempDir()
 	s := start(t, dir, nil)
 	s.brake.Note("web1", wire.Desired{Host: "h1"})

@@ -34,6 +34,7 @@ func TestChangeWithoutAnIntentIsRefused(t *testing.T) {
 }
 
 func TestLostReportIsShownAndStoredLater(t *testing.T) {
+	t.Parallel()
 	s := start(t, t.TempDir(), nil)
 	js, err := jetstream.New(s.topology.Resources().Storage)
 	if err != nil {

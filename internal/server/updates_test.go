@@ -15,6 +15,7 @@ import (
 )
 
 func TestListIsNotStoredButItsAgeIs(t *testing.T) {
+	t.Parallel()
 	m, dir := &machine{wall: time.Now(), up: time.Hour}, t.TempDir()
 	tune := func(c *Config) { c.clock = m.clock("a") }
 	s := start(t, dir, tune)

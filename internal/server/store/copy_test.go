@@ -125,6 +125,7 @@ func harm(t *testing.T, pattern string, damage func([]byte) []byte) {
 
 // The rollout log decides what may run: it is whole again, or nobody reads it.
 func TestDamagedLogIsMended(t *testing.T) {
+	t.Parallel()
 	for _, tt := range []struct {
 		name    string
 		trimmed uint64

@@ -26,6 +26,7 @@ func (d deaf) WatchAll(ctx context.Context, opts ...jetstream.WatchOpt) (jetstre
 }
 
 func TestListAsksAgain(t *testing.T) {
+	t.Parallel()
 	r := newRig(t, t.TempDir())
 	_, token, err := enrol.NewToken(strings.Repeat("0", 64), enrol.TokenOptions{}, time.Now())
 	if err == nil {

@@ -32,6 +32,7 @@ func (c *lossyConn) Write(p []byte) (int, error) {
 }
 
 func TestOpenRepeatsUnansweredLookups(t *testing.T) {
+	t.Parallel()
 	for stream, request := range map[string]string{"KV_AFLOAT_HOSTS": "STREAM.INFO.", "OBJ_AFLOAT_CVES": "STREAM.INFO.", "AFLOAT_LEAD": "STREAM.MSG.GET."} {
 		t.Run(stream, func(t *testing.T) {
 			t.Parallel()

@@ -103,6 +103,7 @@ func (l *lossyBucket) Update(ctx context.Context, key string, value []byte, revi
 
 // TestRepeatedWritesAreStoredOnce allows less time than opLimit, so only a repeat can succeed.
 func TestRepeatedWritesAreStoredOnce(t *testing.T) {
+	t.Parallel()
 	s, err := Open(t.Context(), newRig(t, t.TempDir()).store.js.Conn(), Options{Shared: true, Replicas: 1})
 	if err != nil {
 		t.Fatal(err)
