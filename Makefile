@@ -81,7 +81,9 @@ lint: ## Run golangci-lint, go vet and actionlint
 	@scripts/lint
 
 .PHONY: check
-check: lint test-quick ## Run the linters and make test-quick, the fastest unit tests
+check: ## Lint what has changed, and run the unit tests through Go's cache, the CLI scripts of changed commands and the core scenarios
+	@scripts/lint --changed
+	@scripts/test quick
 
 .PHONY: test-quick
 test-quick:
@@ -118,6 +120,10 @@ TARGET ?= bench-plan
 .PHONY: bench-compare
 bench-compare: ## Run the benchmark TARGET by turns here and in the commit REF, and print the ratios
 	@$(GO) run ./tools/bench/compare -ref '$(REF)' -target '$(TARGET)' -rounds '$(ROUNDS)'
+
+.PHONY: bench-tests
+bench-tests: ## Compare the time of make test, and of make check after one-line changes, with make test in the commit REF, ROUNDS times
+	@scripts/bench-tests '$(REF)' '$(ROUNDS)'
 
 .PHONY: clean
 clean: ## Remove bin/ and out/; keep the kit cache

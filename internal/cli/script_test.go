@@ -37,6 +37,7 @@ func TestMain(m *testing.M) {
 
 // TestScripts runs the real command line against real servers.
 func TestScripts(t *testing.T) {
+	t.Parallel()
 	testscript.Run(t, scriptParams(t, cmp.Or(os.Getenv("AFLOAT_SCRIPTS"), "testdata/script"))) // test/actionkind has its own
 }
 
@@ -52,6 +53,7 @@ func scriptParams(t *testing.T, dir string) testscript.Params {
 		Setup: func(e *testscript.Env) error {
 			e.Values[agentsKey{}] = map[string]*exec.Cmd{}
 			e.Setenv("CONTRIB", contrib)
+			e.Setenv("GOGC", os.Getenv("GOGC"))
 			e.Setenv("AFLOAT_DEBIAN_SNAPSHOT", "off")
 			e.Setenv("HOSTS", cmp.Or(os.Getenv("AFLOAT_ANSIBLE"), "3")) // that Ansible lets join
 			e.Setenv("AFLOAT_SOCKET", filepath.Join(e.WorkDir, "st", "afloat.sock"))

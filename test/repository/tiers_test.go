@@ -1,6 +1,7 @@
 package repository
 
 import (
+	"os"
 	"os/exec"
 	"path"
 	"path/filepath"
@@ -37,7 +38,9 @@ func fullRuns(commands string) map[string]bool {
 			continue
 		}
 		for _, arg := range args {
-			full[path.Clean(arg)] = true
+			if strings.HasPrefix(arg, "./") || strings.HasPrefix(arg, "cmd/") {
+				full[path.Clean(arg)] = true
+			}
 		}
 	}
 	return full
@@ -107,6 +110,33 @@ func TestCombinedTierRunsBoth(t *testing.T) {
 		if !combined[dir] {
 			t.Errorf("scripts/test all has no full run of %s", dir)
 		}
+	}
+}
+
+// TestCoreScenariosExist is needed because go test passes when its pattern matches no test.
+func TestCoreScenariosExist(t *testing.T) {
+	names := strings.Fields(outputOf(t, "grep -v '^#' test/core-scenarios.txt"))
+	for _, name := range names {
+		if _, err := os.Stat("../tools/scenario/testdata/" + name + ".txt"); err != nil {
+			t.Errorf("test/core-scenarios.txt names no script: %v", err)
+		}
+	}
+}
+
+func TestChangedFiles(t *testing.T) {
+	got := outputOf(t, `script=$PWD/scripts/changed; cd `+t.TempDir()+`
+		git init -q; mkdir scripts; cp "$script" scripts; printf 'out\nscripts\n.gitignore\n' >.gitignore
+		list() { echo $(scripts/changed lint); }
+		touch kept edited deleted; git add .
+		list; scripts/changed lint --passed
+		list
+		echo x >edited; rm deleted; touch new
+		list
+		list; echo y >kept; scripts/changed lint --passed
+		list`)
+	const want = "deleted edited kept\n\ndeleted edited new\ndeleted edited new\nkept\n"
+	if got != want {
+		t.Errorf("the lists are %q, want %q", got, want)
 	}
 }
 
