@@ -96,7 +96,11 @@ func (r *report) endTest(name, action string, output []string) {
 func (r *report) endPackage(pkg string, e event) {
 	switch e.Action {
 	case "pass":
-		fmt.Fprintf(r.out, "ok   %s %.1fs\n", pkg, e.Elapsed)
+		took := fmt.Sprintf("%.1fs", e.Elapsed)
+		if slices.ContainsFunc(r.running[pkg][""], func(line string) bool { return strings.Contains(line, "\t(cached)") }) {
+			took = "(cached)"
+		}
+		fmt.Fprintf(r.out, "ok   %s %s\n", pkg, took)
 	case "fail":
 		// A panic or a timeout is reported as the output of a test that never ends.
 		for _, test := range slices.Sorted(maps.Keys(r.running[pkg])) {

@@ -91,3 +91,15 @@ UNEXPECTED SKIP p.TestLonger: make test-long runs it
 		}
 	}
 }
+
+func TestCachedPackageIsMarked(t *testing.T) {
+	const events = `{"Action":"output","Package":"p","Output":"ok  \tp\t(cached)\n"}
+{"Action":"pass","Package":"p"}
+{"Action":"pass","Package":"q","Elapsed":2}
+`
+	var out strings.Builder
+	err := newReport(&out).read(strings.NewReader(events))
+	if want := "ok   p (cached)\nok   q 2.0s\n"; err != nil || out.String() != want {
+		t.Errorf("got %q, %v; want %q", &out, err, want)
+	}
+}
