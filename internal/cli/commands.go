@@ -115,7 +115,23 @@ func mounts() []mount {
 	}
 }
 
-func mountCommands(root *cobra.Command) {
+// mountsFor returns the mounts that a command line needs, because building all takes longer than most commands run.
+// A line that starts with the current name of a top-level command needs only that one, and its subcommands.
+func mountsFor(args []string) (needed []mount) {
+	all := mounts()
+	for _, m := range all {
+		if top, _, _ := strings.Cut(m.path, " "); len(args) > 0 && top == args[0] {
+			m.old = ""
+			needed = append(needed, m)
+		}
+	}
+	if len(needed) == 0 {
+		return all
+	}
+	return needed
+}
+
+func mountCommands(root *cobra.Command, commands []mount) {
 	root.AddGroup(
 		&cobra.Group{ID: fleetGroup, Title: "Fleet commands:"},
 		&cobra.Group{ID: buildGroup, Title: "Patch commands:"},
@@ -124,7 +140,7 @@ func mountCommands(root *cobra.Command) {
 	)
 	root.SetHelpCommandGroupID(otherGroup)
 	root.SetCompletionCommandGroupID(otherGroup)
-	for _, m := range mounts() {
+	for _, m := range commands {
 		if m.build != nil {
 			m.add(root)
 		}

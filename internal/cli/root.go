@@ -36,7 +36,7 @@ func Main() int {
 	useUTC()
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
-	root := New()
+	root := newRoot(mountsFor(os.Args[1:]))
 	root.SetArgs(expandPlural(root, os.Args[1:]))
 	root.SetOut(wire.Masked{Raw: os.Stdout})
 	root.SetErr(wire.Masked{Raw: os.Stderr})
@@ -44,7 +44,9 @@ func Main() int {
 }
 
 // New returns the whole command tree.
-func New() *cobra.Command {
+func New() *cobra.Command { return newRoot(mounts()) }
+
+func newRoot(commands []mount) *cobra.Command {
 	root := &cobra.Command{
 		Use:   "afloat",
 		Short: "Patch a fleet of Linux hosts without taking its services down",
@@ -64,7 +66,7 @@ patches, in waves. It holds or reverts a rollout that harms hosts.`,
 		SilenceUsage:  true,
 		SilenceErrors: true,
 	}
-	mountCommands(root)
+	mountCommands(root, commands)
 	refuseBuilds(root, runtime.GOARCH)
 	refuseUnknown(root)
 	refuseSecondSelector(root)
