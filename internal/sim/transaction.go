@@ -37,9 +37,14 @@ func (p *hostPackages) transaction(nonce string) *transaction {
 	return &p.transactions[slices.IndexFunc(p.transactions, func(t transaction) bool { return t.nonce == nonce })]
 }
 
-// planOf returns the plan of an installed set. An undone one is kept until the next installation.
+// planOf returns the plan of a set, or nil if the set was undone before the last preparation.
 func (p *hostPackages) planOf(set converge.InstalledSet) *converge.Plan {
-	return p.transaction(set.Nonce).plan
+	for _, t := range p.transactions {
+		if t.nonce == set.Nonce {
+			return t.plan
+		}
+	}
+	return nil
 }
 
 // hasSet reports whether the host has a package that the rollout installed.
