@@ -185,6 +185,14 @@ func TestRevertDefaultIsDecidedOnce(t *testing.T) {
 	}
 }
 
+// TestStoredRevertDefault starts today's server on a default that only the store's record of it shows.
+func TestStoredRevertDefault(t *testing.T) {
+	g := newGuardedServer(t)
+	g.unpack("revert-default-1/state.tgz")
+	g.runs("today")
+	g.hasRevertDefault("keep")
+}
+
 // TestRevertDefaultAcrossUpgrades runs releases that decide nothing, and so write no log record.
 func TestRevertDefaultAcrossUpgrades(t *testing.T) {
 	if !full() {
