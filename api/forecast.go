@@ -23,6 +23,10 @@ type ForecastInput struct {
 	Busy map[string]BusyHost `json:"busy,omitempty"`
 	// Peers has the IDs of the selected hosts that run network services, by the names of those services.
 	Peers map[string][]string `json:"peers,omitempty"`
+	// NoQuorum has the IDs of the selected hosts whose services all work without a majority.
+	NoQuorum []string `json:"no_quorum,omitempty"`
+	// MayBeQuorum has the IDs of the others, by what may be a quorum on them, such as "etcd". A host whose agent does not report that is in neither.
+	MayBeQuorum map[string][]string `json:"may_be_quorum,omitempty"`
 }
 
 // PlannedUpdates is a group of hosts that would get the same package updates.

@@ -42,6 +42,30 @@ type HostServices struct {
 	Units []Service `json:"units,omitempty"`
 	// Drained is set if the host has a way to leave rotation.
 	Drained bool `json:"drained,omitempty"`
+	// Serving is what the host offers on the network. Agents up to 0.3.1 do not report it.
+	Serving *Serving `json:"serving,omitempty"`
+}
+
+// Serving is what shows whether a host may be a member of a quorum.
+type Serving struct {
+	// Listeners are the programs with a listening TCP or UDP socket. Limit: 64.
+	Listeners []Listener `json:"listeners,omitempty"`
+	// Incomplete is set if the host has more listeners.
+	Incomplete bool `json:"incomplete,omitempty"`
+	// Guests is set if the host runs containers or virtual machines.
+	Guests bool `json:"guests,omitempty"`
+	// ForwardsTCP is set if a proxy, a tunnel or the kernel may pass other hosts' connections on to loopback.
+	ForwardsTCP bool `json:"forwards_tcp,omitempty"`
+}
+
+// Listener is a program with a listening socket.
+type Listener struct {
+	// Program is the base name of its executable. For a socket that no service owns, it is the port, such as "tcp:2049".
+	Program string `json:"program,omitempty"`
+	// Service is the name of its unit, without instance and ".service". It is absent for a user's unit or job.
+	Service string `json:"service,omitempty"`
+	// Loopback is set if only the host itself can connect.
+	Loopback bool `json:"loopback,omitempty"`
 }
 
 // Service is a unit that has processes.

@@ -13,6 +13,7 @@ import (
 	"github.com/afloat-project/afloat/internal/base/ordering"
 	"github.com/afloat-project/afloat/internal/base/wait"
 	"github.com/afloat-project/afloat/internal/model/packages"
+	"github.com/afloat-project/afloat/internal/model/peers"
 	"github.com/afloat-project/afloat/internal/model/restart"
 	"github.com/afloat-project/afloat/internal/model/wire"
 )
@@ -53,11 +54,18 @@ func (a *Agent) followServices(ctx context.Context) {
 		rules, _ := a.o.Settings.Restarts() // the look reports the error
 		drained := a.host.Drains()
 		stamp := fmt.Sprint(a.o.Checks.ServiceStamp(), rules, drained)
-		if stamp != looked && (!s.busy.Load() || looked == "") {
+		mayLook := !s.busy.Load() || looked == ""
+		var serving *peers.Serving
+		if mayLook {
+			serving = a.serving()
+		}
+		if mayLook && stamp == looked {
+			s.setServing(serving, a.checkDone)
+		} else if mayLook {
 			units, err := a.host.Services(ctx, time.Time{})
 			if err == nil {
 				looked = stamp
-				s.found.Store(&wire.Services{Units: units, Drained: drained})
+				s.found.Store(&wire.Services{Units: units, Drained: drained, Serving: serving})
 				wait.Signal(a.checkDone) // sends a report
 			} else if ctx.Err() == nil {
 				a.o.Log.Warn("cannot describe the running services", "err", err)
@@ -68,6 +76,31 @@ func (a *Agent) followServices(ctx context.Context) {
 			return
 		case <-s.wake:
 		}
+	}
+}
+
+// serving returns what the host offers on the network, or nil if that is unknown. Containers, listeners and
+// configurations change while all services keep running, so no stamp saves this look.
+func (a *Agent) serving() *peers.Serving {
+	probe, able := a.o.Checks.(interface {
+		Serving() (*peers.Serving, error)
+	})
+	if !able {
+		return nil
+	}
+	serving, err := probe.Serving()
+	if err != nil {
+		a.o.Log.Warn("cannot list what the host serves", "err", err)
+	}
+	return serving
+}
+
+// setServing replaces that part of the last look, and sends a report if it has changed.
+func (s *serviceSurvey) setServing(serving *peers.Serving, report chan struct{}) {
+	if found := *s.found.Load(); !serving.Equal(found.Serving) {
+		found.Serving = serving
+		s.found.Store(&found)
+		wait.Signal(report)
 	}
 }
 
@@ -106,7 +139,11 @@ func forReport(found *wire.Services, list *packages.List) *wire.Services {
 		return fmt.Sprint(strings.HasPrefix(s.Unit, "user@"), s.Stale == "")
 	}
 	ordering.Sort(units, func(a, b restart.Service) int { return cmp.Compare(rank(a), rank(b)) })
-	out, size := &wire.Services{Drained: found.Drained}, 0
+	out, size := &wire.Services{Drained: found.Drained, Serving: found.Serving}, 0
+	if found.Serving != nil {
+		const keys = 45
+		size = keys*len(found.Serving.Listeners) + len(fmt.Sprint(*found.Serving))
+	}
 	for _, s := range units[:min(len(units), wire.MaxServices)] {
 		s.Uses = slices.DeleteFunc(slices.Clone(s.Uses), func(name string) bool { return !pending[name] })
 		s.StoppedBy = slices.DeleteFunc(slices.Clone(s.StoppedBy), func(name string) bool { return !pending[name] })

@@ -2,7 +2,7 @@ package reason
 
 // The codes of conditions that keep a fleet from being patched, and that no rollout reports.
 var (
-	RolloutStalled        = Wait.define("rollout-stalled", "A running rollout has been unable to start any host for close to an hour, because hosts are offline, skipped or not eligible, or a budget's load is unknown. A high load counts after a day.", "Bring the hosts back, or remove them with `afloat host revoke`. For a load, check `loadQuery` and `headroom`.")
+	RolloutStalled        = Wait.define("rollout-stalled", "A running rollout has been unable to start any host for close to an hour, because hosts are offline, skipped or not eligible, or a budget's load is unknown. A high load counts after a day, and a wait for a peer that is down at once.", "Bring the hosts back, or remove them with `afloat host revoke`. For a load, check `loadQuery` and `headroom`.")
 	PolicySuspended       = Wait.define("policy-suspended", "Hosts lack security updates, and the stored policy that would install them is suspended.", "Run `afloat policy resume`.")
 	SecurityUpdateOverdue = Wait.define("security-update-overdue", "A host lacks a security update past the deadline of its severity.", "Run `afloat need list`. Apply a policy that installs the update, or accept the need.")
 	FixOverdue            = Wait.define("fix-overdue", "A host lacks a live patch, a reboot or a restart past the deadline of its severity.", "Run `afloat need list`. Start a rollout, or accept the need.")

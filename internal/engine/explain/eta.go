@@ -132,7 +132,7 @@ func (c *RestCopy) add(t *index.Moment, r *rollout.Rollout, part []fleet.HostID,
 		}
 		work := plan.Work{Labels: p.Labels(x.Status), Order: plan.Order(r.ID, x.Status.ID), Takes: s.OutFor(r, x.Status.Labels, x.Status.Report.BootTook()),
 			Out: p.Out(i) && !x.Acting, Done: state != plan.Fit && state != plan.LivenessUnknown, Observer: x.Observer(),
-			Condition: plan.Condition{Harmless: task != nil && !task.Disrupts(), Failing: !x.Acting && t.Failure(x).Lasts(), Ordered: x.TakenOut(), Peers: x.Status.Peers}}
+			Condition: plan.Condition{Harmless: task != nil && !task.Disrupts(), Failing: !x.Acting && t.Failure(x).Lasts(), Ordered: x.TakenOut(), Peers: x.Status.Peers, Quorum: x.Status.Quorum}}
 		work.Unfit = state == plan.Unfit && p.Blocks[i].Kind != eligible.KindBad
 		g := c.finder.group(task)
 		if g != nil && !task.Probes() { // a probe waits for canaries, but tests nothing

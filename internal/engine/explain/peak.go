@@ -7,6 +7,7 @@ import (
 
 	"github.com/afloat-project/afloat/internal/engine/plan"
 	"github.com/afloat-project/afloat/internal/engine/policy"
+	"github.com/afloat-project/afloat/internal/model/peers"
 )
 
 // Peak is the most that is out at once in one group of a budget.
@@ -109,8 +110,14 @@ func Peaks(pol *policy.Policy, hosts []plan.Work, f Forecast) (out []Peak) {
 			}
 			return nil
 		}
+		voters := 0
+		for i := range hosts {
+			if hosts[i].Quorum != peers.NoQuorum && selected(i) != nil {
+				voters++
+			}
+		}
 		for _, s := range gather(hosts, f, selected, func(string) time.Duration { return 0 }) {
-			if pol.DownByDefault && plan.Excuses(s.down, s.hosts) {
+			if pol.DownByDefault && plan.ExcusesAmong(s.down, s.hosts, voters) {
 				s.down = 0
 			}
 			p := Peak{Budget: "unavailable", Hosts: s.hosts, Limit: pol.Down.Of(s.hosts)}

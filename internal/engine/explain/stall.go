@@ -19,20 +19,23 @@ import (
 )
 
 // StalledAfter is how long a rollout may be unable to start any host before it is reported. It
-// leaves time for a check every few minutes to report it within the hour.
+// leaves time for a check every few minutes to report it within the hour. A wait for absent peers is reported at once.
 const StalledAfter = 50 * time.Minute
 
 // Stall is why a rollout cannot start any host. It is zero if the rollout is not stalled.
 type Stall struct {
 	Code reason.Code
 	Text string
+	// forPeers is set if a default limit keeps the hosts in service for their absent peers.
+	forPeers bool
 }
 
 // Stalls returns why each stalled rollout cannot start a host, by rollout ID.
 func Stalls(s *state.State, v *index.View, now time.Time) map[string]string {
 	all := map[string]string{}
 	for _, r := range s.Active() {
-		if r.Phase != rollout.PhaseRunning || v.Faults.Of(r.ID) != nil || now.Sub(r.LastMoved()) < StalledAfter { // saves reading the index
+		mayShow := now.Sub(r.LastMoved()) >= StalledAfter || hasDefaultLimit(r)
+		if !mayShow || !startsNothing(r) || v.Faults.Of(r.ID) != nil { // saves reading the index
 			continue
 		}
 		if why := stalled(v.Read(s, now), r, new([]fleet.HostID)).Text; why != "" {
@@ -42,19 +45,45 @@ func Stalls(s *state.State, v *index.View, now time.Time) map[string]string {
 	return all
 }
 
-// stalled returns why a running rollout has been unable to start any host for StalledAfter.
-// Waits that end by themselves do not count: soaks, windows, freezes and rate limits. A closed window
-// does not hide what kept all hosts from starting while it was open.
-// It appends the hosts that are in the way to by.
-func stalled(t *index.Moment, r *rollout.Rollout, by *[]fleet.HostID) Stall {
+// startsNothing reports whether a rollout may admit hosts to its wave, and none is in an action.
+func startsNothing(r *rollout.Rollout) bool {
 	w, opened := r.Current()
-	if r.Phase != rollout.PhaseRunning || r.Hold.Rule != "" || r.AnyActing() || !opened || !r.Waves[w].Soaking.IsZero() {
+	admits := r.Phase == rollout.PhaseRunning && r.Hold.Rule == ""
+	if !admits || !opened {
+		return false
+	}
+	return !r.AnyActing() && r.Waves[w].Soaking.IsZero()
+}
+
+// hasDefaultLimit reports whether a rollout may wait for absent peers. A fix inherits such limits.
+func hasDefaultLimit(r *rollout.Rollout) bool { return r.Policy.DownByDefault || r.Policy.Fix != nil }
+
+// stalled returns why a running rollout has been unable to start any host for StalledAfter. A wait for
+// absent peers is returned at once, because no policy shows that limit. It appends the hosts that are in the way to by.
+func stalled(t *index.Moment, r *rollout.Rollout, by *[]fleet.HostID) Stall {
+	if !startsNothing(r) {
 		return Stall{}
 	}
+	w, _ := r.Current()
 	waited := t.Now.Sub(state.Later(r.LastMoved(), r.Waves[w].Opened))
-	if waited < StalledAfter {
+	if waited >= StalledAfter {
+		return stallOfWave(t, r, w, waited, by)
+	}
+	if !hasDefaultLimit(r) || !t.Planner(r).KeepsPeers() {
 		return Stall{}
 	}
+	var absent []fleet.HostID
+	stall := stallOfWave(t, r, w, waited, &absent)
+	if !stall.forPeers {
+		return Stall{}
+	}
+	*by = append(*by, absent...)
+	return stall
+}
+
+// stallOfWave returns why no host of wave w can start. Waits that end by themselves do not count: soaks, windows,
+// freezes and rate limits. A closed window does not hide what kept all hosts from starting while it was open.
+func stallOfWave(t *index.Moment, r *rollout.Rollout, w int, waited time.Duration, by *[]fleet.HostID) Stall {
 	p := t.Planner(r)
 	var full *plan.Block
 	var absent []fleet.HostID
@@ -81,16 +110,16 @@ func stalled(t *index.Moment, r *rollout.Rollout, by *[]fleet.HostID) Stall {
 		case inventory.Quiet(r, x.Status, t.Now) || own != nil && (own.Code == reason.HostOffline || own.Code == reason.HostSetAside):
 			absent = append(absent, x.Status.ID)
 		case own != nil && own.Code == reason.ShardsPending:
-			return Stall{own.Code, own.Reason}
+			return Stall{Code: own.Code, Text: own.Reason}
 		case place == plan.Unfit:
 			frees = frees || own.AwaitsLease() || !own.Until.IsZero()
 			if unfit.Text == "" {
-				unfit = Stall{own.Code, fmt.Sprintf("no host of wave %s is eligible; %s: %s", r.Waves[w].Name, x.Status.Name, own.Reason)}
+				unfit = Stall{Code: own.Code, Text: fmt.Sprintf("no host of wave %s is eligible; %s: %s", r.Waves[w].Name, x.Status.Name, own.Reason)}
 			}
 		case limit != nil && limit.Policy != "" && r.Policy.Urgency == policy.Emergency && limit.Until.Sub(t.Now) > StalledAfter:
-			return Stall{limit.Code, "the emergency waits until " + humanize.Time(limit.Until.UTC()) + ": " + limit.Text}
+			return Stall{Code: limit.Code, Text: "the emergency waits until " + humanize.Time(limit.Until.UTC()) + ": " + limit.Text}
 		case overloaded && limit == nil && place == plan.Fit:
-			return Stall{reason.LoadHigh, "its last window passed unused, probably because the load was too high or unknown then"}
+			return Stall{Code: reason.LoadHigh, Text: "its last window passed unused, probably because the load was too high or unknown then"}
 		case place == plan.LivenessUnknown || limit == nil || !needsOperator(limit, waited):
 			return Stall{}
 		case full == nil || full.First:
@@ -104,11 +133,11 @@ func stalled(t *index.Moment, r *rollout.Rollout, by *[]fleet.HostID) Stall {
 				*by = append(*by, t.Index.Hosts[i].Status.ID)
 			}
 		}
-		return Stall{full.Code, heldByBudget(t, r, full).Reason}
+		return Stall{Code: full.Code, Text: heldByBudget(t, r, full).Reason, forPeers: full.Peers != nil}
 	case frozen:
 	case full == nil && len(absent) > 0:
 		*by = append(*by, absent...)
-		return Stall{reason.RolloutStalled, fmt.Sprintf("wave %s waits for %s offline or skipped for now: %s", r.Waves[w].Name,
+		return Stall{Code: reason.RolloutStalled, Text: fmt.Sprintf("wave %s waits for %s offline or skipped for now: %s", r.Waves[w].Name,
 			humanize.Count(len(absent), "host")+humanize.Plural(len(absent), " that is", " that are"), t.Some(absent))}
 	case full == nil && !frees && len(r.Sets) == 0: // the needs of hosts explain a package rollout
 		return unfit
@@ -165,10 +194,10 @@ func stalledRevert(t *index.Moment, r *rollout.Rollout) Stall {
 		return Stall{}
 	}
 	if r.Back.Paused != "" {
-		return Stall{reason.RolloutPaused, "the revert is paused " + r.Back.Paused}
+		return Stall{Code: reason.RolloutPaused, Text: "the revert is paused " + r.Back.Paused}
 	}
 	if why := brokenByRevert(t, r); why != "" {
-		return Stall{reason.RuleHostDown, why}
+		return Stall{Code: reason.RuleHostDown, Text: why}
 	}
 	if t.Now.Sub(r.LastMoved()) < StalledAfter {
 		return Stall{}
@@ -194,7 +223,7 @@ func stalledRevert(t *index.Moment, r *rollout.Rollout) Stall {
 	if full == nil || freesByItself(t, r, full) {
 		return Stall{}
 	}
-	return Stall{full.Code, fmt.Sprintf("the revert has not reached %s: %s", t.Some(waiting), heldByBudget(t, r, full).Reason)}
+	return Stall{Code: full.Code, Text: fmt.Sprintf("the revert has not reached %s: %s", t.Some(waiting), heldByBudget(t, r, full).Reason)}
 }
 
 // mayBeIn reports whether wave w could take a host. Unlike Planner.WaveOf, it does not look at other hosts.

@@ -32,7 +32,7 @@ func (m *Index) condition(p *Planner, i int32, now time.Time) plan.Condition {
 	x, task := &m.Hosts[i], p.Tasks[i]
 	var c plan.Condition
 	if p.back || p.TellsAbsent() {
-		c.Ordered, c.Peers = x.TakenOut(), x.Status.Peers
+		c.Ordered, c.Peers, c.Quorum = x.TakenOut(), x.Status.Peers, x.Status.Quorum
 	}
 	if p.back && p.State(i) == plan.Fit {
 		c.Harm = HarmOf(m.state, p.Rollout, x.Status, x.Decided)

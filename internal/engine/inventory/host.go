@@ -37,8 +37,9 @@ type HostStatus struct {
 	Relabelled bool
 	// Replaces is the host that it stands in for, by its labels.
 	Replaces fleet.HostID
-	// Peers is its group, by the services that it ran when nothing was wrong. peersOf is their description.
+	// Peers and Quorum follow from the services that it ran when nothing was wrong. peersOf is their description.
 	Peers   peers.Group
+	Quorum  peers.Quorum
 	peersOf *wire.Services
 	// Heard is its last sign of life, or since when one is listened for.
 	Heard time.Time
@@ -186,6 +187,6 @@ func (h *HostStatus) notePeers() {
 	}
 	disturbed := h.SaysOut() || len(r.Troubles) > 0 || r.Health == wire.HealthFailing
 	if !disturbed || h.peersOf == nil {
-		h.Peers, h.peersOf = peers.Of(r.Services.Units), r.Services
+		h.Peers, h.Quorum, h.peersOf = peers.Of(r.Services.Units), r.Services.Serving.Quorum(), r.Services
 	}
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/afloat-project/afloat/internal/engine/policy"
 	"github.com/afloat-project/afloat/internal/engine/state"
 	"github.com/afloat-project/afloat/internal/model/fleet"
+	"github.com/afloat-project/afloat/internal/model/peers"
 )
 
 // mirrorSkew is how much later one archive may offer an update than another.
@@ -30,7 +31,11 @@ type Prospects struct {
 
 // limitUse counts the hosts in a policy's "unavailable": all that have been offline for long, and as many
 // of the selected ones as it takes to show that there is room.
-type limitUse struct{ out, selected int }
+type limitUse struct {
+	out, selected int
+	// voters are those of selected that may be members of a quorum.
+	voters int
+}
 
 // prospectsOf returns prospects without hosts, or nil if no policy recurs.
 func prospectsOf(s *state.State) *Prospects {
@@ -61,6 +66,9 @@ func (x *Prospects) Add(s *state.State, v *inventory.Inventory, part []fleet.Hos
 			h := v.Host(id)
 			if h != nil && counting && countsIn(p, h) {
 				x.limits[i].selected++
+				if h.Quorum != peers.NoQuorum {
+					x.limits[i].voters++
+				}
 			}
 			if h != nil && provers != nil {
 				provers.Add(s, v, p, h, now)
@@ -118,6 +126,9 @@ func (x *Prospects) of(p *policy.Policy) (Cause, *eligible.Provers) {
 		return Cause{}, x.provers[p.Name]
 	}
 	use := x.limits[i]
+	if x.policies[i].DownByDefault && plan.ExcusesAmong(use.out, use.selected, use.voters) { // all hosts were counted
+		return Cause{}, x.provers[p.Name]
+	}
 	detail := fmt.Sprintf("policy %s cannot start any host: %d of %s offline (unavailable: %s)", p.Name, use.out, fleet.Count(use.selected), x.policies[i].Down)
 	return Cause{Code: reason.BudgetFull, Policy: p.Name, Detail: detail}, x.provers[p.Name]
 }

@@ -21,6 +21,7 @@ type group struct {
 	returning int32  // of those that are out: see Condition
 	failing   int32  // of those that are out, the ones that are only failing
 	absent    int32  // of those that are out, the ones that afloat has not taken out
+	voters    int32  // of total, the ones that may be members of a quorum
 	first     int32  // hosts waiting that go before the later ones
 	work      int64  // seconds that its selected hosts take together
 	level     uint16 // of the time that it needs at least: see Planner.rank

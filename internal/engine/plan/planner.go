@@ -285,6 +285,9 @@ func (p *Planner) countOwn(x *host, d int) {
 		return
 	}
 	p.counted += d
+	if x.mayVote() {
+		p.voters += d
+	}
 	if x.out {
 		p.out += d
 	}
@@ -309,6 +312,9 @@ func (p *Planner) countIn(g, i int32, d int) {
 	}
 	if x.absent() {
 		gr.absent += int32(d)
+	}
+	if x.mayVote() {
+		gr.voters += int32(d)
 	}
 	if failing {
 		gr.failing += int32(d)

@@ -21,8 +21,9 @@ type Condition struct {
 	Ordered bool
 	// Harm is what the change has done to it. Only a revert asks.
 	Harm Harm
-	// Peers is its peer group. Only a default limit asks.
-	Peers peers.Group
+	// Peers is its peer group, and Quorum what may need a majority of that. Only a default limit asks.
+	Peers  peers.Group
+	Quorum peers.Quorum
 }
 
 // sharing is a planner's bookkeeping for the limits that policy.Under has added.

@@ -12,7 +12,7 @@ import (
 )
 
 // Group names the services of a host that other machines can reach, such as "dovecot,postfix". Hosts
-// without any are in the group "". It is a host's own claim, so it must never widen a block or loosen a limit.
+// without any are in the group "". It is a host's own claim, so by itself it must never widen a block or loosen a limit.
 type Group string
 
 const (
@@ -26,7 +26,7 @@ const (
 func Of(services []restart.Service) Group {
 	var names []string
 	for i := range services {
-		if name := baseName(services[i].Unit); services[i].Listens && !onEveryHost(name) {
+		if name := BaseName(services[i].Unit); services[i].Listens && !onEveryHost(name) {
 			names = append(names, name)
 		}
 	}
@@ -38,8 +38,8 @@ func Of(services []restart.Service) Group {
 	return Group(group)
 }
 
-// baseName returns "postgresql" for "postgresql@15-main.service".
-func baseName(unit string) string {
+// BaseName returns "postgresql" for "postgresql@15-main.service".
+func BaseName(unit string) string {
 	name, _, _ := strings.Cut(strings.TrimSuffix(unit, ".service"), "@")
 	return name
 }
@@ -51,7 +51,7 @@ func onEveryHost(name string) bool {
 
 // Runs reports whether a unit is one of the services that make the group.
 func (g Group) Runs(unit string) bool {
-	return g != "" && slices.Contains(strings.Split(string(g), ","), baseName(unit))
+	return g != "" && slices.Contains(strings.Split(string(g), ","), BaseName(unit))
 }
 
 // Services returns the names of the group's services.
@@ -62,6 +62,6 @@ func (g Group) String() string { return cmp.Or(string(g), "no network service") 
 
 // Without returns the group of a host that runs the same services, except one.
 func (g Group) Without(unit string) Group {
-	names := slices.DeleteFunc(strings.Split(string(g), ","), func(name string) bool { return name == baseName(unit) })
+	names := slices.DeleteFunc(strings.Split(string(g), ","), func(name string) bool { return name == BaseName(unit) })
 	return Group(strings.Join(names, ","))
 }

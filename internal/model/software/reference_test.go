@@ -22,7 +22,18 @@ func (p Program) row() string {
 		kept := map[Restart]string{Unsafe: "kept", ByReboot: "kept until a reboot", Idle: "kept, and not shown"}[p.Restart]
 		renewal = kept + ": `" + strings.ReplaceAll(p.Units, "|", `\|`) + "`"
 	}
-	return fmt.Sprintf("| %s | %s | %s | %s |\n", p.Name, p.Test.Command, cmp.Or(renewal, "restart"), p.Store.Rule)
+	var network []string
+	if quorum := map[Quorum]string{NoQuorum: "no quorum", Clustered: "can be clustered"}[p.Network.Quorum]; quorum != "" {
+		network = append(network, quorum)
+	}
+	if p.Network.When != "" {
+		network = append(network, "forwards TCP "+p.Network.When)
+	}
+	known := strings.Join(network, ", ")
+	if known != "" {
+		known += ": `" + strings.ReplaceAll(p.Network.Names, "|", `\|`) + "`"
+	}
+	return fmt.Sprintf("| %s | %s | %s | %s | %s |\n", p.Name, p.Test.Command, cmp.Or(renewal, "restart"), p.Store.Rule, known)
 }
 
 func TestReference(t *testing.T) {
@@ -34,7 +45,7 @@ func TestReference(t *testing.T) {
 	var want strings.Builder
 	want.WriteString(introduction + tablesBegin)
 	for _, g := range Table() {
-		fmt.Fprintf(&want, "\n## %s\n\n| program | configuration test | new code by | series of its data |\n|---|---|---|---|\n", g.Name)
+		fmt.Fprintf(&want, "\n## %s\n\n| program | configuration test | new code by | series of its data | on the network |\n|---|---|---|---|---|\n", g.Name)
 		for _, p := range g.Programs {
 			want.WriteString(p.row())
 		}
@@ -54,6 +65,9 @@ func TestRowsAreComplete(t *testing.T) {
 		tested, recognised := p.Test.Checks != nil, len(p.Executables) > 0
 		if (p.Restart != Safe) != (p.Units != "") || tested != (p.Test.Command != "") || recognised != (tested || p.Renewal != "") {
 			t.Errorf("%s lacks a field, or has one without effect", p.Name)
+		}
+		if (p.Network.Forwards != nil) != (p.Network.When != "") {
+			t.Errorf("%s does not say when it forwards", p.Name)
 		}
 		for _, name := range p.Executables {
 			if other := OfExecutable(name).Name; other != p.Name {

@@ -1,7 +1,7 @@
 // Package software is the table of what afloat knows about particular programs: how their configuration is
-// tested, how they get new code, whether a restart is safe, and whether they hold data.
+// tested, how they get new code, whether a restart is safe, whether they hold data, and whether they may be a quorum.
 //
-// A program that is not in the table has no test, is restarted, and holds no data.
+// A program that is not in the table has no test, is restarted, holds no data, and may be a quorum.
 package software
 
 import (
@@ -22,7 +22,8 @@ type Program struct {
 	Renewal     Renewal
 	Test        Test
 	// Store is set if it holds data that an older version may not read.
-	Store Store
+	Store   Store
+	Network Network
 }
 
 // Group is the programs of one purpose.

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/afloat-project/afloat/internal/base/reason"
+	"github.com/afloat-project/afloat/internal/model/peers"
 	"github.com/afloat-project/afloat/internal/model/restart"
 )
 
@@ -16,6 +17,8 @@ type Services struct {
 	Units []restart.Service `json:"units,omitempty" since:"2"`
 	// Drained is set if the host has a way to leave rotation: settings for that, or a drain hook.
 	Drained bool `json:"drained,omitempty" since:"2"`
+	// Serving is nil for an agent up to 0.3.1, and if the agent could not find it out.
+	Serving *peers.Serving `json:"serving,omitempty" since:"2"`
 }
 
 // Restarts is what the order with a nonce has done to the host's services. Restart also has those that a package's script restarted.
@@ -45,7 +48,7 @@ func (s *Services) Equal(o *Services) bool {
 	if s == nil || o == nil || s == o {
 		return s == o
 	}
-	return s.Drained == o.Drained && slices.EqualFunc(s.Units, o.Units, restart.Service.Equal)
+	return s.Drained == o.Drained && s.Serving.Equal(o.Serving) && slices.EqualFunc(s.Units, o.Units, restart.Service.Equal)
 }
 
 // Equal reports whether two results are the same. Either may be nil.
@@ -75,7 +78,13 @@ func (r *Report) RunningServices() []restart.Service {
 }
 
 func (s *Services) bound() error {
-	units := s.List()
+	if s == nil {
+		return nil
+	}
+	if err := boundServing(s.Serving); err != nil {
+		return fmt.Errorf("listeners: %w", err)
+	}
+	units := s.Units
 	if len(units) > MaxServices {
 		return fmt.Errorf("too many services: %d (limit: %d)", len(units), MaxServices)
 	}
@@ -87,6 +96,21 @@ func (s *Services) bound() error {
 			if err := checkNames(list, MaxServiceNames); err != nil {
 				return fmt.Errorf("services: %w", err)
 			}
+		}
+	}
+	return nil
+}
+
+func boundServing(s *peers.Serving) error {
+	if s == nil {
+		return nil
+	}
+	if len(s.Listeners) > peers.MaxListeners {
+		return fmt.Errorf("too many: %d (limit: %d)", len(s.Listeners), peers.MaxListeners)
+	}
+	for _, l := range s.Listeners {
+		if err := cmp.Or(checkName(l.Program, maxName), checkName(l.Service, maxName)); err != nil {
+			return err
 		}
 	}
 	return nil

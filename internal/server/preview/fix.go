@@ -75,7 +75,7 @@ func (s *Planner) previewFix(ctx context.Context, f view.Fleet, text string, sup
 	if command.ExceedsAlone(f.Inventory, s.alone, f.Inventory.Selecting(c.start.Parsed.Select)) {
 		out.Warnings = append(out.Warnings, "the fix selects more hosts than one operator may change alone, so a second operator must resume its rollout")
 	}
-	c.out.Forecast.Peers = f.PeerGroups(fleet.Selector{}) // an inherited limit also counts the peers that the fix does not select
+	f.SetPeers(c.out.Forecast, fleet.Selector{}) // an inherited limit also counts the peers that the fix does not select
 	expected, err := c.forecast(took, f.Inventory.Wall(f.Now))
 	out.Forecast = expected.Forecast
 	return out, err

@@ -396,7 +396,7 @@ func (u *undoer) standstill(r *rollout.Rollout) (hosts int, why string) {
 	var work []plan.Work
 	for _, id := range u.Inventory.Hosts() {
 		h := u.Inventory.Host(id)
-		work = append(work, plan.Work{Labels: h.Labels, Takes: time.Minute, Out: u.down(h), Done: !u.going[r][h], Observer: h.Observes(), Condition: plan.Condition{Peers: h.Peers}})
+		work = append(work, plan.Work{Labels: h.Labels, Takes: time.Minute, Out: u.down(h), Done: !u.going[r][h], Observer: h.Observes(), Condition: plan.Condition{Peers: h.Peers, Quorum: h.Quorum}})
 	}
 	f := explain.Ahead(index.RevertPolicy(r.Policy, u.State.Limits()), work, u.Inventory.Wall(u.Now))
 	return f.Left, f.Stuck

@@ -89,9 +89,18 @@ func (in PlanInput) work() []plan.Work {
 			groupOf[id] = peers.Group(group)
 		}
 	}
+	quorumOf := map[string]peers.Quorum{}
+	for _, id := range known.NoQuorum {
+		quorumOf[id] = peers.NoQuorum
+	}
+	for name, ids := range known.MayBeQuorum {
+		for _, id := range ids {
+			quorumOf[id] = peers.Quorum(name)
+		}
+	}
 	for i := range all {
 		id := in.Hosts[i].ID
-		all[i].Peers = groupOf[id]
+		all[i].Peers, all[i].Quorum = groupOf[id], quorumOf[id]
 		all[i].Order, all[i].Untested = plan.Order(known.Rollout, fleet.HostID(id)), untested[id]
 		if b, busy := known.Busy[id]; busy {
 			all[i].Busy = &plan.Busy{Back: b.Back, Free: b.Free, Disrupted: b.Disrupted}
@@ -128,7 +137,8 @@ func (in PlanInput) changes(starts []explain.Start) (out []Left) {
 // ForecastInput returns what a forecast of a policy needs from the state.
 func (f Fleet) ForecastInput(p *policy.Policy, limits []*policy.Limits) *api.ForecastInput {
 	course := explain.CourseOf(f.State, f.Inventory, p, limits, f.Now)
-	out := &api.ForecastInput{Rollout: f.State.NextID(), Busy: map[string]api.BusyHost{}, Peers: f.PeerGroups(p.Select)}
+	out := &api.ForecastInput{Rollout: f.State.NextID(), Busy: map[string]api.BusyHost{}}
+	f.SetPeers(out, p.Select)
 	for _, g := range course.Groups {
 		out.Updates = append(out.Updates, api.PlannedUpdates{Platform: api.Platform(g.Untested.Platform), Updates: g.Releases, Untested: g.Untested.Releases, Hosts: HostIDs(g.Hosts)})
 	}
@@ -144,15 +154,23 @@ func (f Fleet) ForecastInput(p *policy.Policy, limits []*policy.Limits) *api.For
 	return out
 }
 
-// PeerGroups returns the value of api.ForecastInput.Peers for some hosts.
-func (f Fleet) PeerGroups(sel fleet.Selector) map[string][]string {
-	groups := map[string][]string{}
+// SetPeers gives the input of a forecast the peer groups and possible quorums of some hosts.
+func (f Fleet) SetPeers(in *api.ForecastInput, sel fleet.Selector) {
+	in.Peers, in.NoQuorum, in.MayBeQuorum = map[string][]string{}, nil, map[string][]string{}
 	for _, id := range f.Inventory.Hosts() {
-		if h := f.Inventory.Host(id); h.Peers != "" && sel.Matches(h.Labels) {
-			groups[string(h.Peers)] = append(groups[string(h.Peers)], string(id))
+		h := f.Inventory.Host(id)
+		if !sel.Matches(h.Labels) {
+			continue
+		}
+		if h.Peers != "" {
+			in.Peers[string(h.Peers)] = append(in.Peers[string(h.Peers)], string(id))
+		}
+		if h.Quorum == peers.NoQuorum {
+			in.NoQuorum = append(in.NoQuorum, string(id))
+		} else if h.Quorum != "" {
+			in.MayBeQuorum[string(h.Quorum)] = append(in.MayBeQuorum[string(h.Quorum)], string(id))
 		}
 	}
-	return groups
 }
 
 // ActionDurations converts how long actions have taken.

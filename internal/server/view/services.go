@@ -9,6 +9,7 @@ import (
 	"github.com/afloat-project/afloat/internal/base/humanize"
 	"github.com/afloat-project/afloat/internal/base/reason"
 	"github.com/afloat-project/afloat/internal/engine/rollout"
+	"github.com/afloat-project/afloat/internal/model/peers"
 	"github.com/afloat-project/afloat/internal/model/restart"
 	"github.com/afloat-project/afloat/internal/model/wire"
 )
@@ -35,10 +36,18 @@ func HostServices(s *wire.Services) *api.HostServices {
 	if s == nil {
 		return nil
 	}
-	return &api.HostServices{Drained: s.Drained, Units: each(s.Units, func(u restart.Service) api.Service {
+	return &api.HostServices{Drained: s.Drained, Serving: serving(s.Serving), Units: each(s.Units, func(u restart.Service) api.Service {
 		return api.Service{Unit: u.Unit, Aliases: u.Aliases, Owners: u.Owners, Uses: u.Uses, StoppedBy: u.StoppedBy, Listens: u.Listens, Language: string(u.Language), Dependents: u.Dependents,
 			Exempt: string(u.Exempt), Always: u.Always, After: u.After, Stale: string(u.Stale), StaleBy: u.StaleBy}
 	})}
+}
+
+func serving(s *peers.Serving) *api.Serving {
+	if s == nil {
+		return nil
+	}
+	listeners := each(s.Listeners, func(l peers.Listener) api.Listener { return api.Listener(l) })
+	return &api.Serving{Listeners: listeners, Incomplete: s.Incomplete, Guests: s.Guests, ForwardsTCP: s.ForwardsTCP}
 }
 
 func orderRestarts(r *wire.Restarts) *api.OrderRestarts {
