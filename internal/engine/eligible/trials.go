@@ -231,7 +231,7 @@ func (e *Terms) restartsUnit(h *inventory.HostStatus, set *packages.Set, unit st
 // dueBlocks returns the blocks that keep updates out of a new run of a policy. A block that the
 // run may test, or that spares some of its hosts, keeps them only from the hosts that it binds.
 func dueBlocks(s *state.State, v *inventory.Inventory, p *policy.Policy, now time.Time) state.Blocks {
-	next, wanted := &rollout.Rollout{Policy: p, Started: now.Add(v.Lead)}, map[packages.Release]bool{}
+	next, wanted := &rollout.Rollout{ID: s.NextID(), Policy: p, Started: now.Add(v.Lead)}, map[packages.Release]bool{}
 	if stored := s.Standing[p.Name]; stored != nil {
 		next.Limited = stored.Limited
 	}

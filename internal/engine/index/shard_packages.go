@@ -135,7 +135,7 @@ func (t *Moment) openQuestions() map[packages.Release]plan.Evidence {
 // harmed reports whether the gate has stopped a rollout for what its change may have done to hosts.
 func harmed(r *rollout.Rollout) bool {
 	return r.Phase == rollout.PhasePaused && r.StoppedBy != "" && r.TakenAny() ||
-		r.Phase.Open() && slices.Contains([]gate.Rule{gate.RuleCap, gate.RuleEvidence, gate.RuleSignature, gate.RuleFailures, gate.RuleUnhealthy, gate.RuleSymptom, gate.RuleMetrics}, r.Hold.Rule)
+		r.Phase.Open() && slices.Contains([]gate.Rule{gate.RuleCap, gate.RuleEvidence, gate.RuleSignature, gate.RuleFailures, gate.RuleUnhealthy, gate.RuleSymptom, gate.RuleDown, gate.RuleMetrics}, r.Hold.Rule)
 }
 
 // trialsOf returns the canaries of a rollout. After harm, all of its updates are in question.
