@@ -17,8 +17,10 @@ type PlannedRun struct {
 type ForecastInput struct {
 	// Rollout is the ID that the next rollout gets. It determines the order of the hosts.
 	Rollout string `json:"rollout"`
-	// Updates groups the online hosts by the package updates that they would get.
+	// Updates groups the online hosts by the package updates that they would get, and the canaries that they need.
 	Updates []PlannedUpdates `json:"updates,omitempty"`
+	// CanaryGroups is the number of peer groups for whose canaries the default waves make room.
+	CanaryGroups int `json:"canary_groups,omitempty"`
 	// Busy has the hosts that other rollouts are using or have disrupted, by ID.
 	Busy map[string]BusyHost `json:"busy,omitempty"`
 	// Peers has the IDs of the selected hosts that run network services, by the names of those services.
@@ -36,6 +38,10 @@ type PlannedUpdates struct {
 	Updates []string `json:"updates"`
 	// Untested are those that one host of the platform has to run first, as their canary.
 	Untested []string `json:"untested,omitempty"`
+	// UntestedInGroup are those that restart a service on the hosts, so that one host of their peer group has to run them first.
+	UntestedInGroup []string `json:"untested_in_group,omitempty"`
+	// Peers names that group by its services.
+	Peers string `json:"peers,omitempty"`
 	// Hosts are the IDs of the hosts.
 	Hosts []string `json:"hosts"`
 }

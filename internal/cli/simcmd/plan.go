@@ -75,7 +75,7 @@ Exit codes:
 		if err != nil {
 			return err
 		}
-		if p, err = policy.Parse(policy.WithWaves(source, func(s fleet.Selector) int { return view.Selected(s, hosts) })); err != nil {
+		if p, err = view.PolicyToPlan(source, func(s fleet.Selector) int { return view.Selected(s, hosts) }, &checked); err != nil {
 			return fmt.Errorf("%s: %w", args[0], err)
 		}
 		took, err := cmdutil.Dial(*socket).ActionDurations(cmd.Context())

@@ -271,7 +271,7 @@ func printForecast(w io.Writer, p *policy.Policy, f view.Foreseen) error {
 		fmt.Fprintln(w, unsure(p.Gate))
 	}
 	if f.Canaries > 0 && len(f.Times) > f.Canaries {
-		fmt.Fprintf(w, "canaries: each update runs on one host first, and the others wait for its soak (%s in all)\n", humanize.Count(f.Canaries, "host"))
+		fmt.Fprintf(w, "canaries: each update runs first on one host, or one of each peer group, and the others wait for its soak (%s in all)\n", humanize.Count(f.Canaries, "host"))
 	}
 	capacity(w, f.Budgets, f.Services)
 	return forecastLines(w, f.Forecast)

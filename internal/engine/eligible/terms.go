@@ -30,6 +30,8 @@ type Task struct {
 	// suspects and deferred are those of state.Move. For first, see FirstOfGroup.
 	suspects        []packages.Release
 	deferred, first bool
+	// inGroup is the result of GroupTrials.
+	inGroup []packages.Release
 	// releases are the updates of set, which names only binary packages.
 	releases []packages.Release
 	probe    bool

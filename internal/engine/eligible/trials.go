@@ -62,7 +62,7 @@ func (t *trials) canary(release packages.Release, firstOfGroup bool) *rollout.Ca
 	switch n := t.needOf(release); {
 	case n == tested:
 		return nil
-	case t.key.guarded && !t.s.Updates.Of(release).Passed(t.Rollout, t.key.list.Platform): // any other host goes first
+	case t.awaitsAnyHost(release):
 	case n == groupCanary, n == anyCanary && firstOfGroup:
 		group = &t.key.peers
 	}
@@ -71,6 +71,11 @@ func (t *trials) canary(release packages.Release, firstOfGroup bool) *rollout.Ca
 		return nil
 	}
 	return c
+}
+
+// awaitsAnyHost reports whether a member of a pair or a quorum lets any other host test an update first.
+func (t *trials) awaitsAnyHost(release packages.Release) bool {
+	return t.key.guarded && !t.s.Updates.Of(release).Passed(t.Rollout, t.key.list.Platform)
 }
 
 // assign gives a choice its trial, or the wait for other hosts' trials.
@@ -85,6 +90,9 @@ func (t *trials) assign(c *choice) {
 			c.trial = append(c.trial, release)
 			firstInGroup := t.restarts(release) && t.s.Updates.Of(release).For(t.Rollout).Group(t.key.peers).Claims == 0
 			c.first = c.first || firstInGroup
+		}
+		if t.restarts(release) && !t.awaitsAnyHost(release) {
+			c.inGroup = append(c.inGroup, release)
 		}
 		if t.suspected(release) {
 			c.suspects = append(c.suspects, release)
@@ -173,6 +181,9 @@ func (e *Terms) awaitedIn(g peers.Group, on packages.Platform) map[string][]stri
 
 // FirstOfGroup reports whether the task makes its host the first canary of a peer group in which it restarts a service.
 func (o *Task) FirstOfGroup() bool { return o.first }
+
+// GroupTrials returns the host's peer group, and the updates that have yet to pass a canary of that group.
+func (o *Task) GroupTrials() (peers.Group, []packages.Release) { return o.Act().Peers, o.inGroup }
 
 // Retries reports whether the task gives a host an update that is suspected, or has failed there. Both may be nil.
 func (o *Task) Retries(h *state.Host) bool {

@@ -83,7 +83,7 @@ func aheadBeside(pol *policy.Policy, hosts []plan.Work, others plan.Others, init
 	run.p.Beside(others)
 	run.need = gate.Needed(pol.Gate)
 	run.p.Grow(len(hosts))
-	run.groups, run.untested = map[*plan.Untested]*canaryGroup{}, map[platformUpdate][]*canaryGroup{}
+	run.groups, run.untested = map[*plan.Untested]*canaryGroup{}, map[trial][]*canaryGroup{}
 	for i := range hosts {
 		run.add(int32(i))
 	}

@@ -10,14 +10,15 @@ import (
 	"github.com/afloat-project/afloat/internal/engine/policy"
 	"github.com/afloat-project/afloat/internal/engine/rollout"
 	"github.com/afloat-project/afloat/internal/model/packages"
+	"github.com/afloat-project/afloat/internal/model/peers"
 )
 
 // waits are what keeps hosts of a forecast from starting, apart from the planner's limits: the
 // canaries of their updates, and other rollouts.
 type waits struct {
 	groups map[*plan.Untested]*canaryGroup
-	// untested has the groups that need each update, until it gets a canary.
-	untested map[platformUpdate][]*canaryGroup
+	// untested has the groups that need each trial, until it gets a canary.
+	untested map[trial][]*canaryGroup
 	wakes    heap.Heap[wake]
 	// soak is the longest soak of the waves so far: see rollout.Rollout.CanarySoak.
 	soak time.Duration
@@ -27,15 +28,31 @@ type waits struct {
 	addProbes bool
 }
 
-type platformUpdate struct {
+// trial is the test of an update on a platform: by any host, or by one of a peer group.
+type trial struct {
 	on      packages.Platform
 	release string
+	inGroup bool
+	peers   peers.Group
+}
+
+// trialsOf returns the trials that some hosts lack.
+func trialsOf(u *plan.Untested) (all []trial) {
+	for _, release := range u.Releases {
+		all = append(all, trial{on: u.Platform.Major(), release: release})
+	}
+	for _, release := range u.InGroup {
+		all = append(all, trial{u.Platform.Major(), release, true, u.Peers})
+	}
+	return all
 }
 
 // canaryGroup is the hosts that have the same untested updates.
 type canaryGroup struct {
-	hosts    []int32
-	untested int
+	hosts []int32
+	peers peers.Group
+	// untested and inGroup count its trials of each kind that have no canary yet.
+	untested, inGroup int
 	// free is when the last canary of its updates has soaked.
 	free time.Duration
 }
@@ -54,9 +71,8 @@ func (a *ahead) add(i int32) {
 	h := &a.hosts[i]
 	if u := h.Untested; u != nil && !h.Done {
 		if a.groups[u] == nil {
-			a.groups[u] = &canaryGroup{untested: len(u.Releases)}
-			for _, release := range u.Releases {
-				key := platformUpdate{u.Platform.Major(), release}
+			a.groups[u] = &canaryGroup{peers: u.Peers, untested: len(u.Releases), inGroup: len(u.InGroup)}
+			for _, key := range trialsOf(u) {
 				a.untested[key] = append(a.untested[key], a.groups[u])
 			}
 		}
@@ -90,7 +106,8 @@ func (a *ahead) tell(hosts ...int32) {
 		x := plan.Host{Labels: h.Labels, Order: cmp.Or(h.Order, draw(int(i))), Takes: h.Takes, State: plan.Fit, Out: h.Out, Observer: h.Observer, Condition: h.Condition}
 		waiting := false
 		if g := a.groups[h.Untested]; g != nil {
-			x.Order, waiting = index.UpdatePosition(a.pol, h.Labels, x.Order, g.untested), g.free > a.now
+			weight := index.CanaryWeight(max(g.untested, g.inGroup), g.inGroup > 0, g.peers)
+			x.Order, waiting = index.UpdatePosition(a.pol, h.Labels, x.Order, weight), g.free > a.now
 		}
 		if h.Busy != nil {
 			x.Returning = h.Busy.Back.After(now)
@@ -134,21 +151,42 @@ func (a *ahead) admit(w int) (started []int32) {
 
 // beginTrial makes a host that has just started the canary of its untested updates, if it has any.
 func (a *ahead) beginTrial(h *plan.Work) {
-	if g := a.groups[h.Untested]; g == nil || g.untested == 0 {
+	own := a.groups[h.Untested]
+	if own == nil || own.untested+own.inGroup == 0 {
 		return
 	}
 	a.f.Canaries++
 	passes := a.now + h.Takes + min(a.soak, rollout.MaxCanarySoak)
 	a.tested = max(a.tested, passes)
-	for _, release := range h.Untested.Releases {
-		key := platformUpdate{h.Untested.Platform.Major(), release}
+	for _, key := range trialsOf(h.Untested) {
 		for _, g := range a.untested[key] {
-			g.untested--
-			if g.free < passes {
+			sideBySide := g.inGroup > 0 && g.peers != h.Peers // it starts a canary of its own
+			if key.inGroup {
+				g.inGroup--
+			} else {
+				g.untested--
+			}
+			if !sideBySide && g.free < passes {
 				g.free = passes
 				a.tell(g.hosts...)
 				a.wakes.Push(wake{passes, g.hosts})
 			}
+		}
+		delete(a.untested, key)
+	}
+	if a.f.Canaries == peers.MaxGroups {
+		a.endGroupTrials()
+	}
+}
+
+// endGroupTrials lets the remaining peer groups go without a canary of their own, as a rollout does beyond its limit.
+func (a *ahead) endGroupTrials() {
+	for key, groups := range a.untested {
+		if !key.inGroup {
+			continue
+		}
+		for _, g := range groups {
+			g.inGroup = 0
 		}
 		delete(a.untested, key)
 	}

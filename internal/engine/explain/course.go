@@ -1,7 +1,8 @@
 package explain
 
 import (
-	"strings"
+	"fmt"
+	"slices"
 	"time"
 
 	"github.com/afloat-project/afloat/internal/engine/eligible"
@@ -13,9 +14,10 @@ import (
 	"github.com/afloat-project/afloat/internal/engine/state"
 	"github.com/afloat-project/afloat/internal/model/fleet"
 	"github.com/afloat-project/afloat/internal/model/packages"
+	"github.com/afloat-project/afloat/internal/model/peers"
 )
 
-// UpdateGroup is the hosts that get the same package updates.
+// UpdateGroup is the hosts that get the same package updates, and wait for the same canaries.
 type UpdateGroup struct {
 	Untested plan.Untested
 	Releases []string
@@ -28,19 +30,25 @@ type UpdateGroup struct {
 type Course struct {
 	Groups []*UpdateGroup
 	Busy   map[fleet.HostID]*plan.Busy
+	// CanaryGroups counts the peer groups for whose canaries the default waves make room.
+	CanaryGroups int
 }
 
 // CourseOf returns the course of a new rollout of a policy, under the limits of stored policies.
 func CourseOf(s *state.State, v *inventory.Inventory, p *policy.Policy, stored []*policy.Limits, now time.Time) Course {
 	r := eligible.Draft(s, v, p, now)
 	finder, terms := newWaitFinder(s, v, r, p.Under(stored), now), eligible.NewTerms(s, v, r, now)
-	out := Course{Busy: map[fleet.HostID]*plan.Busy{}}
+	out, needCanary := Course{Busy: map[fleet.HostID]*plan.Busy{}}, map[peers.Group]bool{}
 	for _, id := range v.Hosts() {
 		h := v.Host(id)
 		var g *UpdateGroup
 		if len(r.Sets) > 0 && p.Select.Matches(h.Labels) && offline(h, now) == nil {
 			task, _ := terms.Offer(h, now)
 			g = finder.group(task)
+			if task != nil && task.FirstOfGroup() {
+				needCanary[h.Peers] = true
+				out.CanaryGroups = min(len(needCanary), peers.MaxGroups)
+			}
 		}
 		if g != nil {
 			if g.Hosts == nil {
@@ -85,24 +93,38 @@ func (f *waitFinder) group(task *eligible.Task) *UpdateGroup {
 	for _, release := range task.Releases() {
 		g.Releases = append(g.Releases, string(release))
 	}
-	key := set.Platform.String() + " " + strings.Join(g.Releases, " ")
+	group, inGroup := task.GroupTrials()
+	if len(inGroup) > 0 {
+		g.Untested.Peers = group
+	}
+	key := fmt.Sprintf("%s %q %q %q", set.Platform, g.Releases, g.Untested.Peers, inGroup)
 	if f.byNames[key] == nil {
-		f.addCanaries(g)
+		f.addCanaries(g, inGroup)
 		f.byNames[key] = g
 	}
 	f.byTask[task] = f.byNames[key]
 	return f.byNames[key]
 }
 
-func (f *waitFinder) addCanaries(g *UpdateGroup) {
-	on := g.Untested.Platform
+// addCanaries notes the canaries that a group waits for, and those that it lacks. inGroup need one of its own peers.
+// Such a group goes side by side with the others, so it waits for none of their canaries.
+func (f *waitFinder) addCanaries(g *UpdateGroup, inGroup []packages.Release) {
+	u := &g.Untested
+	var among *peers.Group
+	if len(inGroup) > 0 {
+		among = &u.Peers
+	}
 	for _, name := range g.Releases {
 		release := packages.Release(name)
-		if c := f.s.CanaryFor(f.r, on, release, nil); c != nil && f.s.Updates.Of(release).NeedsCanary(f.r, on) {
+		needsAny, needsPeer := f.s.Updates.Of(release).NeedsCanary(f.r, u.Platform), slices.Contains(inGroup, release)
+		if c := f.s.CanaryFor(f.r, u.Platform, release, among); c != nil && (needsAny || needsPeer) {
 			g.free = state.Later(g.free, f.passes(c))
 		}
-		if f.r.CanaryOf(on, release) == nil && f.s.Updates.Of(release).NeedsCanary(f.r, on) {
-			g.Untested.Releases = append(g.Untested.Releases, name)
+		if needsAny && f.r.CanaryOf(u.Platform, release) == nil {
+			u.Releases = append(u.Releases, name)
+		}
+		if needsPeer && f.r.CanaryAmong(u.Platform, release, among) == nil {
+			u.InGroup = append(u.InGroup, name)
 		}
 	}
 }

@@ -17,6 +17,7 @@ import (
 	"github.com/afloat-project/afloat/internal/engine/state"
 	"github.com/afloat-project/afloat/internal/model/fleet"
 	"github.com/afloat-project/afloat/internal/model/packages"
+	"github.com/afloat-project/afloat/internal/model/peers"
 )
 
 // Planner is a plan.Planner with what it does not know about its hosts.
@@ -344,6 +345,17 @@ func UpdatePosition(p *policy.Policy, labels fleet.Labels, order uint64, unteste
 	return order>>1&^updatePriorityBits | canaryPriority(p, labels, untested)
 }
 
+// CanaryWeight returns the value of untested for a host that would test some updates, maybe as the first of its group.
+func CanaryWeight(updates int, first bool, g peers.Group) int {
+	switch {
+	case !first:
+		return updates
+	case slices.ContainsFunc(g.Services(), packages.DataStore): // its clients go first, so that they are watched when it changes
+		return firstOfGroup
+	}
+	return updates + firstOfGroup
+}
+
 func canaryPriority(p *policy.Policy, labels fleet.Labels, untested int) uint64 {
 	switch {
 	case untested == 0:
@@ -363,14 +375,7 @@ func (m *Index) priority(p *Planner, seen *inventory.HostStatus) uint64 {
 	}
 	i, untested := seen.Place-1, 0
 	if task := p.Tasks[i]; task != nil {
-		untested = len(task.Untested())
-		switch {
-		case !task.FirstOfGroup():
-		case slices.ContainsFunc(seen.Peers.Services(), packages.DataStore): // its clients go first, so that they are watched when it changes
-			untested = firstOfGroup
-		default:
-			untested += firstOfGroup
-		}
+		untested = CanaryWeight(len(task.Untested()), task.FirstOfGroup(), seen.Peers)
 	}
 	priority := canaryPriority(p.Policy(), seen.Labels, untested)
 	if h := m.Hosts[i].Decided; h != nil && !p.back && (h.Aside != nil || len(h.Rejected) > 0 || h.Trouble != nil) {

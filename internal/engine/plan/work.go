@@ -6,6 +6,7 @@ import (
 	"github.com/afloat-project/afloat/internal/engine/policy"
 	"github.com/afloat-project/afloat/internal/model/fleet"
 	"github.com/afloat-project/afloat/internal/model/packages"
+	"github.com/afloat-project/afloat/internal/model/peers"
 )
 
 // Work is one host of a forecast and what its action takes.
@@ -35,7 +36,9 @@ type Work struct {
 // Untested are the updates that need a canary. Hosts that get the same ones share the value.
 type Untested struct {
 	Platform packages.Platform
-	Releases []string
+	// Releases need a canary on any host of the platform, and InGroup one among the hosts of Peers.
+	Releases, InGroup []string
+	Peers             peers.Group
 }
 
 // Busy is how earlier orders affect a host in a forecast.

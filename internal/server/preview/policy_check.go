@@ -130,7 +130,7 @@ func (c *policyCheck) planInput(took []api.ActionDurations, from time.Time) (vie
 	if err != nil {
 		return view.PlanInput{}, err
 	}
-	p, err := policy.Parse(policy.WithWaves([]byte(c.start.Policy), c.Inventory.Selecting))
+	p, err := view.PolicyToPlan([]byte(c.start.Policy), c.Inventory.Selecting, c.out)
 	if err != nil {
 		return view.PlanInput{}, err
 	}

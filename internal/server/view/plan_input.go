@@ -53,6 +53,15 @@ func (in PlanInput) Plan() Plan {
 	return out
 }
 
+// PolicyToPlan parses a policy with the default waves that a rollout would give it. check has the canaries that they make room for.
+func PolicyToPlan(source []byte, selected func(fleet.Selector) int, check *api.PolicyCheck) (*policy.Policy, error) {
+	groups := 0
+	if check.Forecast != nil {
+		groups = check.Forecast.CanaryGroups
+	}
+	return policy.Parse(policy.WithWavesFor(source, selected, groups))
+}
+
 // AddCheck copies the findings of a check.
 func (p *Plan) AddCheck(c api.PolicyCheck) {
 	p.Hot, p.Refused, p.Packages, p.ErrorBudget = c.Hot, c.Refused, c.Packages, c.ErrorBudget
@@ -78,7 +87,7 @@ func (in PlanInput) work() []plan.Work {
 	}
 	untested := map[string]*plan.Untested{}
 	for _, g := range known.Updates {
-		shared := &plan.Untested{Platform: packages.Platform(g.Platform), Releases: g.Untested}
+		shared := &plan.Untested{Platform: packages.Platform(g.Platform), Releases: g.Untested, InGroup: g.UntestedInGroup, Peers: peers.Group(g.Peers)}
 		for _, id := range g.Hosts {
 			untested[id] = shared
 		}
@@ -137,10 +146,12 @@ func (in PlanInput) changes(starts []explain.Start) (out []Left) {
 // ForecastInput returns what a forecast of a policy needs from the state.
 func (f Fleet) ForecastInput(p *policy.Policy, limits []*policy.Limits) *api.ForecastInput {
 	course := explain.CourseOf(f.State, f.Inventory, p, limits, f.Now)
-	out := &api.ForecastInput{Rollout: f.State.NextID(), Busy: map[string]api.BusyHost{}}
+	out := &api.ForecastInput{Rollout: f.State.NextID(), Busy: map[string]api.BusyHost{}, CanaryGroups: course.CanaryGroups}
 	f.SetPeers(out, p.Select)
 	for _, g := range course.Groups {
-		out.Updates = append(out.Updates, api.PlannedUpdates{Platform: api.Platform(g.Untested.Platform), Updates: g.Releases, Untested: g.Untested.Releases, Hosts: HostIDs(g.Hosts)})
+		u := &g.Untested
+		out.Updates = append(out.Updates, api.PlannedUpdates{Platform: api.Platform(u.Platform), Updates: g.Releases, Untested: u.Releases,
+			UntestedInGroup: u.InGroup, Peers: string(u.Peers), Hosts: HostIDs(g.Hosts)})
 	}
 	wall := func(t time.Time) time.Time {
 		if t.IsZero() {
