@@ -12,6 +12,7 @@ import (
 	"github.com/afloat-project/afloat/internal/agent/settings"
 	"github.com/afloat-project/afloat/internal/base/ordering"
 	"github.com/afloat-project/afloat/internal/base/wait"
+	"github.com/afloat-project/afloat/internal/host/probe"
 	"github.com/afloat-project/afloat/internal/model/packages"
 	"github.com/afloat-project/afloat/internal/model/peers"
 	"github.com/afloat-project/afloat/internal/model/restart"
@@ -79,16 +80,21 @@ func (a *Agent) followServices(ctx context.Context) {
 	}
 }
 
+// servingProbe is the part of the checks that lists what a host serves.
+type servingProbe interface {
+	Serving() (*peers.Serving, error)
+}
+
+var _ servingProbe = (*probe.Host)(nil)
+
 // serving returns what the host offers on the network, or nil if that is unknown. Containers, listeners and
 // configurations change while all services keep running, so no stamp saves this look.
 func (a *Agent) serving() *peers.Serving {
-	probe, able := a.o.Checks.(interface {
-		Serving() (*peers.Serving, error)
-	})
+	host, able := a.o.Checks.(servingProbe)
 	if !able {
 		return nil
 	}
-	serving, err := probe.Serving()
+	serving, err := host.Serving()
 	if err != nil {
 		a.o.Log.Warn("cannot list what the host serves", "err", err)
 	}

@@ -85,7 +85,8 @@ func (p *Planner) TellsAbsent() bool { return p.keepsPeers || p.policy.Fix != ni
 func (b *group) excused(spec *policy.Budget) int {
 	absent := int(b.absent + b.far.Absent)
 	few := ExcusesAmong(absent, int(b.total+b.far.Hosts), int(b.voters+b.far.Hosts)) // other shards do not tell their quorums
-	if spec.Absences == policy.AllExcused || (spec.Absences == policy.FewExcused && few) {
+	excusesFew := spec.Absences == policy.FewExcused && few
+	if spec.Absences == policy.AllExcused || excusesFew {
 		return absent
 	}
 	return 0
