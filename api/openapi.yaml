@@ -6352,10 +6352,14 @@ components:
           description: "`rollout` is the ID that the next rollout gets. It determines the order of the hosts."
           type: string
         updates:
-          description: "`updates` groups the online hosts by the package updates that they would get."
+          description: "`updates` groups the online hosts by the package updates that they would get, and the canaries that they need."
           type: array
           items:
             $ref: "#/components/schemas/PlannedUpdates"
+        canary_groups:
+          description: "`canary_groups` is the number of peer groups for whose canaries the default waves make room."
+          type: integer
+          format: int64
         busy:
           description: "`busy` has the hosts that other rollouts are using or have disrupted, by ID."
           type: object
@@ -6363,6 +6367,18 @@ components:
             $ref: "#/components/schemas/BusyHost"
         peers:
           description: "`peers` has the IDs of the selected hosts that run network services, by the names of those services."
+          type: object
+          additionalProperties:
+            type: array
+            items:
+              type: string
+        no_quorum:
+          description: "`no_quorum` has the IDs of the selected hosts whose services all work without a majority."
+          type: array
+          items:
+            type: string
+        may_be_quorum:
+          description: "`may_be_quorum` has the IDs of the others, by what may be a quorum on them, such as \"etcd\". A host whose agent does not report that is in neither."
           type: object
           additionalProperties:
             type: array
@@ -6945,6 +6961,10 @@ components:
         drained:
           description: "`drained` is set if the host has a way to leave rotation."
           type: boolean
+        serving:
+          description: "`serving` is what the host offers on the network. Agents up to 0.3.1 do not report it."
+          allOf:
+            - $ref: "#/components/schemas/Serving"
     HostTrouble:
       description: HostTrouble is a lasting symptom of a host within the watch period of its package updates.
       type: object
@@ -7428,6 +7448,19 @@ components:
         code:
           description: "`code` is the reason."
           type: string
+    Listener:
+      description: Listener is a program with a listening socket.
+      type: object
+      properties:
+        program:
+          description: "`program` is the base name of its executable. For a socket that no service owns, it is the port, such as \"tcp:2049\"."
+          type: string
+        service:
+          description: "`service` is the name of its unit, without instance and \".service\". It is absent for a user's unit or job."
+          type: string
+        loopback:
+          description: "`loopback` is set if only the host itself can connect."
+          type: boolean
     LivePatch:
       description: LivePatch is an entry of /sys/kernel/livepatch.
       type: object
@@ -8726,6 +8759,14 @@ components:
           type: array
           items:
             type: string
+        untested_in_group:
+          description: "`untested_in_group` are those that restart a service on the hosts, so that one host of their peer group has to run them first."
+          type: array
+          items:
+            type: string
+        peers:
+          description: "`peers` names that group by its services."
+          type: string
         hosts:
           description: "`hosts` are the IDs of the hosts."
           type: array
@@ -10704,6 +10745,24 @@ components:
           format: int64
         lasts:
           description: "`lasts` is set if it was still down at the end of the change."
+          type: boolean
+    Serving:
+      description: Serving is what shows whether a host may be a member of a quorum.
+      type: object
+      properties:
+        listeners:
+          description: "`listeners` are the programs with a listening TCP or UDP socket. Limit: 64."
+          type: array
+          items:
+            $ref: "#/components/schemas/Listener"
+        incomplete:
+          description: "`incomplete` is set if the host has more listeners."
+          type: boolean
+        guests:
+          description: "`guests` is set if the host runs containers or virtual machines."
+          type: boolean
+        forwards_tcp:
+          description: "`forwards_tcp` is set if a proxy, a tunnel or the kernel may pass other hosts' connections on to loopback."
           type: boolean
     SetModeRequest:
       description: SetModeRequest sets the mode of hosts.

@@ -343,6 +343,7 @@ func (h *host) report(s *shard, now time.Duration) *wire.Report {
 	r.Phase, r.Reason, r.Crashes = cmp.Or(h.last.Phase, wire.PhaseIdle), h.last.Reason, h.j.Recent(h.wall(s, now).Add(-7*24*time.Hour))
 	h.describe(s, r, now)
 	h.describeServices(s, r)
+	h.describeServing(s, r)
 	r.Health = h.health(s, now)
 	if r.PolicyChecks = h.checkSupport(); h.pkgs != nil || h.checked != nil {
 		r.Protocol, r.Kinds = wire.Protocol, s.w.actions // Kinds tells a full report from one with few fields

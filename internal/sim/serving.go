@@ -3,6 +3,7 @@ package sim
 import (
 	"github.com/afloat-project/afloat/internal/model/fleet"
 	"github.com/afloat-project/afloat/internal/model/peers"
+	"github.com/afloat-project/afloat/internal/model/wire"
 )
 
 // servingLabels are the labels that describe what a simulated host serves, beside its own service.
@@ -13,6 +14,29 @@ type servingLabels struct {
 
 func servingLabelsOf(l fleet.Labels) servingLabels {
 	return servingLabels{l["loopback"], l["guests"], l["forwards"], l["serving-unreported"]}
+}
+
+// servingKey is all that a description with Serving depends on.
+type servingKey struct {
+	services *wire.Services
+	labels   servingLabels
+}
+
+// describeServing adds what a host serves to the services of its report. Alike hosts share one description.
+func (h *host) describeServing(s *shard, r *wire.Report) {
+	if r.Services == nil {
+		return
+	}
+	key := servingKey{r.Services, servingLabelsOf(h.labels)}
+	if s.serving[key] == nil {
+		if s.serving == nil || len(s.serving) > maxSharedLists {
+			s.serving = map[servingKey]*wire.Services{}
+		}
+		complete := *r.Services
+		complete.Serving = key.labels.describe(h.unit())
+		s.serving[key] = &complete
+	}
+	r.Services = s.serving[key]
 }
 
 // describe returns the report of a host whose own service is a unit, or nil for an agent that has none.

@@ -38,7 +38,8 @@ type shard struct {
 	unshielded *wire.Shield                   // what its hosts without blocks report
 	lists      map[string]wire.Updates        // see host.updates
 	services   map[servicesKey]*wire.Services // see describeServices
-	changes    []PackageChange                // only for Agents that check
+	serving    map[servingKey]*wire.Services
+	changes    []PackageChange // only for Agents that check
 }
 
 // said is a sign of life, or that there are no more.
