@@ -20,7 +20,7 @@ type loneState struct {
 	// noted is the last action with a record that the run has not seen, or nil. rest is the one at which the agent waits.
 	noted *converge.Action
 	rest  converge.Action
-	// dead are the packages whose services had failed before the last installation. They say nothing about it.
+	// dead are the services that had failed before the last installation. They say nothing about it.
 	dead []string
 }
 
@@ -39,7 +39,9 @@ func (l *loneState) note(a *converge.Action) {
 func (h *host) noteDeadServices(now time.Duration) {
 	h.lone.dead = nil
 	for _, f := range h.breakage(now) {
-		h.lone.dead = append(h.lone.dead, f.Owners...)
+		if f.Service != "" {
+			h.lone.dead = append(h.lone.dead, f.Service)
+		}
 	}
 }
 

@@ -175,24 +175,18 @@ func (p *hostPackages) culprits(now time.Duration) (names []string) {
 	return slices.Compact(names)
 }
 
-// culprits returns the packages whose failures the agent counts.
-func (h *host) culprits(now time.Duration) []string {
-	names := h.pkgs.culprits(now)
-	if h.lone == nil {
-		return names
-	}
-	return slices.DeleteFunc(names, func(name string) bool { return slices.Contains(h.lone.dead, name) })
-}
-
 // broken reports whether a bad package or a latent fault makes the host fail its health checks.
 func (h *host) broken(now time.Duration) bool {
-	return len(h.culprits(now)) > 0 || h.pkgs != nil && h.pkgs.exposed
+	if h.lone != nil {
+		return len(h.breakage(now)) > 0
+	}
+	return len(h.pkgs.culprits(now)) > 0 || h.pkgs != nil && h.pkgs.exposed
 }
 
 // breakage returns what makes the host fail its health checks.
 func (h *host) breakage(now time.Duration) (all []converge.Fault) {
 	p := h.pkgs
-	for _, name := range h.culprits(now) {
+	for _, name := range p.culprits(now) {
 		fault, lasts := p.damage[name]
 		if !lasts {
 			fault = faultOf(name, p.breaksAt(name) > p.installed[name].at && !p.lacks(name, p.version(name)))
@@ -203,7 +197,9 @@ func (h *host) breakage(now time.Duration) (all []converge.Fault) {
 				}
 			})
 		}
-		all = append(all, fault)
+		if downBefore := h.lone != nil && slices.Contains(h.lone.dead, fault.Service); !downBefore {
+			all = append(all, fault)
+		}
 	}
 	if p != nil && p.exposed {
 		all = append(all, faultOf("", false))

@@ -116,7 +116,8 @@ func (a *auditor) judgeBadVersion(h *loneHost, run *loneRun, p packages.Package,
 // and the first failure in rotation ends the watch of all its updates.
 func (h *loneHost) canSee(d sim.Defect, run *loneRun) bool {
 	unchecked := d.Hidden && len(h.checks) == 0
-	if unchecked || slices.Contains(h.dead, d.Name) {
+	downBefore := d.After > 0 && slices.Contains(h.dead, d.Name)
+	if unchecked || downBefore {
 		return false
 	}
 	watchEndedEarly := run.result != nil && len(run.result.Undone) > 0
