@@ -17,6 +17,8 @@ type PackageFaults struct {
 	DiskFull, InstallFails, UndoFails bool
 	// HookFails is a hook of the package manager that fails every installation, whatever its packages.
 	HookFails bool
+	// Misconfigured is a service of the host that fails its configuration test, so that updates leave it with its old code.
+	Misconfigured bool
 	// Released is an agent of release 0.3.0: it has no watch period, and gives no evidence.
 	Released bool
 	// Latent is a fault that shows once an action has restarted the host's services, and that no undo repairs.

@@ -129,7 +129,13 @@ func (h *host) updateRestarts(d *wire.Desired) restart.Outcome {
 			}
 		}
 	}
-	o := d.Restarts.Forecast(runningServices(h.unit(), changed), changed)
+	services := runningServices(h.unit(), changed)
+	for i := range services {
+		if h.pkgs.faults.Misconfigured && services[i].Unit == h.unit() {
+			services[i].Exempt = reason.ConfigTestFailed
+		}
+	}
+	o := d.Restarts.Forecast(services, changed)
 	if d.Packages.Then == packages.ThenNothing {
 		return o.Withheld()
 	}

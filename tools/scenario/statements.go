@@ -147,6 +147,8 @@ func (r *runner) flag(_ context.Context, l line) error {
 		edit = func(f *sim.PackageFaults) { f.InstallFails = on }
 	case flag == "hook-fails":
 		edit = func(f *sim.PackageFaults) { f.HookFails = on }
+	case flag == "misconfigured":
+		edit = func(f *sim.PackageFaults) { f.Misconfigured = on }
 	case flag == "released":
 		edit = func(f *sim.PackageFaults) { f.Released = on }
 	case flag == "undo-fails":
@@ -180,7 +182,7 @@ func (r *runner) flag(_ context.Context, l line) error {
 			}
 		}
 	default:
-		return fmt.Errorf("unknown flag %q; use disk-full, stale, lazy-lists, no-refresh, refresh-hangs, install-fails, hook-fails, undo-fails, released, latent-fault, service-down, checks-off, checks-unknown, firmware-only, no-watchdog or holds-NAME", flag)
+		return fmt.Errorf("unknown flag %q; use disk-full, stale, lazy-lists, no-refresh, refresh-hangs, install-fails, hook-fails, undo-fails, misconfigured, released, latent-fault, service-down, checks-off, checks-unknown, firmware-only, no-watchdog or holds-NAME", flag)
 	}
 	return r.changeFaults(l.args[0], edit)
 }
