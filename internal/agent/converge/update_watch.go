@@ -116,22 +116,57 @@ func Suspects(sets []InstalledSet, planOf func(InstalledSet) *Plan, f Fault) []p
 	return firsts
 }
 
-// Troubles returns Report.Troubles. Those that may be an update's fault come first.
+// Troubles returns Report.Troubles. Those that may be an update's fault come first, and each kind is oldest first.
 func (j *Journal) Troubles(o *Observed) (all []wire.Trouble) {
-	room := wire.MaxSuspects
+	troubles := o.Update.Troubles
+	fits := fittingReport(troubles)
 	for _, outside := range []bool{false, true} {
-		for _, t := range o.Update.Troubles {
-			if t.Fault.Symptom.Code.Outside() != outside || IsLocal(t.Nonce) || len(all) == wire.MaxTroubles {
-				continue
+		for i, t := range troubles {
+			if fits[i] && t.Fault.Symptom.Code.Outside() == outside {
+				all = append(all, wire.Trouble{Nonce: t.Nonce, Symptom: t.Fault.Symptom, Detail: wire.Line(t.Detail, wire.MaxSymptom),
+					UnitLog: wire.Plain(t.Fault.UnitLog, wire.MaxUpdateLog), Suspects: t.Suspects, Holds: t.Holds})
 			}
-			if room -= len(t.Suspects); room < 0 && !outside {
-				continue
-			}
-			all = append(all, wire.Trouble{Nonce: t.Nonce, Symptom: t.Fault.Symptom, Detail: wire.Line(t.Detail, wire.MaxSymptom),
-				UnitLog: wire.Plain(t.Fault.UnitLog, wire.MaxUpdateLog), Suspects: t.Suspects, Holds: t.Holds})
 		}
 	}
 	return all
+}
+
+// fittingReport returns for each trouble whether a report has room for it. The room goes to the gravest, and among
+// those to the newest, because the server has already heard of the older ones.
+func fittingReport(troubles []Trouble) []bool {
+	fits, left, suspects := make([]bool, len(troubles)), wire.MaxTroubles, wire.MaxSuspects
+	for g := range gravities {
+		for i, t := range slices.Backward(troubles) {
+			hasRoom := left > 0 && len(t.Suspects) <= suspects
+			if hasRoom && gravityOf(t) == g && !IsLocal(t.Nonce) {
+				fits[i], left, suspects = true, left-1, suspects-len(t.Suspects)
+			}
+		}
+	}
+	return fits
+}
+
+// gravity orders the troubles for a report, the gravest first.
+type gravity int
+
+const (
+	ofService gravity = iota
+	ofCheck           // it may only follow from a service's
+	holdingStop
+	otherStop
+	gravities
+)
+
+func gravityOf(t Trouble) gravity {
+	switch code := t.Fault.Symptom.Code; {
+	case code.Outside() && t.Holds:
+		return holdingStop
+	case code.Outside():
+		return otherStop
+	case code.OfCheck():
+		return ofCheck
+	}
+	return ofService
 }
 
 // watched ends an update's soak. A failure is only reported: an undo needs a drain, and the budget for

@@ -44,7 +44,29 @@ func (h *Executor) orderedUnits(ctx context.Context, a converge.Action) ([]strin
 		return nil, errUnable
 	}
 	services, err := h.Services(ctx, time.Time{})
-	return a.Update.Rules.Needed(services).Restart, boot.ForNow(err)
+	if err != nil {
+		return nil, boot.ForNow(err)
+	}
+	return h.restartable(ctx, a.Update.Rules, services)
+}
+
+// restartable returns the services that need a restart, except those that would not start again or would take such
+// a service with them. The error is a configError if that leaves none.
+func (h *Executor) restartable(ctx context.Context, rules restart.Rules, services []restart.Service) ([]string, error) {
+	needed := rules.Needed(services).Restart
+	err := h.testConfigurations(ctx, restart.WithDependents(services, needed...))
+	failed, isConfigError := errors.AsType[configError](err)
+	if !isConfigError {
+		return needed, err
+	}
+	var misconfigured []converge.Misconfigured
+	for _, f := range failed {
+		misconfigured = append(misconfigured, converge.Misconfigured(f))
+	}
+	if rest := rules.Needed(exemptMisconfigured(services, misconfigured)).Restart; len(rest) > 0 {
+		return rest, nil
+	}
+	return nil, err
 }
 
 // findService is Units.Find, also for systemd itself, which has no runs and may be renewed twice.
