@@ -46,6 +46,9 @@ func (h *host) probe(s *shard, now time.Duration) bool {
 	e, _ := h.examine(s, now)
 	before := m.remembered().judged
 	result, judged := before.Judge(e, &h.j, h.settings())
+	if len(result.Outside) != len(m.remembered().result.Outside) { // the agent reports that at once
+		h.told = told{}
+	}
 	m.passed = result.Known && result.Failed == ""
 	if plain := m.passed && !result.Forgiven && len(result.Outside) == 0; plain {
 		m.memory = nil

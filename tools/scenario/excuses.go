@@ -26,7 +26,6 @@ const (
 	crashRevert    excuse = "crash-revert"
 	trialCutShort  excuse = "interrupted"
 	notYetMissed   excuse = "not-yet-missed"
-	singleWitness  excuse = "single-witness"
 	ambiguous      excuse = "ambiguous"
 	retrying       excuse = "retrying"
 	lateHost       excuse = "late-host"
@@ -36,7 +35,7 @@ const (
 
 // excuses lists them all. testing.md defines each, and the runner prints how often it was needed.
 var excuses = []excuse{hostFault, budgetUsed, quorumUsed, inFreeze, serverDown, changePaused, changeHeld, changeBad, changeReverted,
-	failedTogether, crashRevert, trialCutShort, notYetMissed, singleWitness, ambiguous, retrying, lateHost, rebootDebt, skippedVersion}
+	failedTogether, crashRevert, trialCutShort, notYetMissed, ambiguous, retrying, lateHost, rebootDebt, skippedVersion}
 
 func (a *auditor) grant(e excuse) { a.counts.excused[e]++ }
 

@@ -210,27 +210,10 @@ func (a *auditor) tied(id string) bool {
 // crashExcuse returns why the gate's rules leave crashing code on a host, or "".
 func (a *auditor) crashExcuse(i int) excuse {
 	v, crashing := a.crashingOn(i)
-	if !crashing {
-		return ""
-	}
-	o, t := a.outbreak(v, i), a.truth[i]
-	reverts := slices.ContainsFunc(a.rollouts, func(r api.Rollout) bool { return t.rollouts[r.ID] && a.guilty[r.ID] && r.State == api.RolloutReverting })
-	switch {
-	case len(o.hosts) == 1 && (o.reached > 1 || a.changedOthers(v, i)) && !reverts:
-		return singleWitness
-	case slices.ContainsFunc(o.suspects, func(id string) bool { return a.stopExcuse(a.rollout(id)) != "" }):
+	if crashing && slices.ContainsFunc(a.outbreak(v, i).suspects, func(id string) bool { return a.stopExcuse(a.rollout(id)) != "" }) {
 		return ambiguous
 	}
 	return ""
-}
-
-// changedOthers reports whether the rollout that gave a host a version has given another version of that part to other hosts.
-// Its revert would reach those too.
-func (a *auditor) changedOthers(v partVersion, host int) bool {
-	return slices.ContainsFunc(a.deliveries, func(own delivery) bool {
-		other := func(d delivery) bool { return d.rollout == own.rollout && d.part == own.part && d.host != host }
-		return own.host == host && own.partVersion == v && slices.ContainsFunc(a.deliveries, other)
-	})
 }
 
 // checkCrashes finds hosts that are left to crash, and rollouts that stay held for the crashes of another.

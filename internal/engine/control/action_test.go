@@ -53,7 +53,7 @@ func (l *lab) act(g *guest, d wire.Desired) bool {
 		}
 		return true
 	}
-	if a.nonce == "" && r.Phase != wire.PhaseDraining && !l.s.Permits(d.Rollout) {
+	if a.nonce == "" && r.Phase != wire.PhaseDraining && !l.s.PermitsHost(d.Rollout, d.Host) {
 		return false
 	}
 	r.Seq++

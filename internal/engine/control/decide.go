@@ -87,6 +87,7 @@ func (t *turn) move(seen *inventory.HostStatus, m state.Move) {
 	t.hosts++
 	m.Reason = state.Clip(m.Reason, state.MaxSaid)
 	m.Restarts = restartsOf(t.State.Decided(seen.ID), &seen.Report, &m)
+	m.NotRun = t.notRunBy(seen, &m)
 	i := slices.IndexFunc(t.rec.Moves, m.Like)
 	if i < 0 {
 		i, t.rec.Moves = len(t.rec.Moves), append(t.rec.Moves, m)

@@ -55,18 +55,12 @@ const (
 
 // answerTo returns the majority result of the controls that can be compared with. A tie counts as a pass.
 func (t *turn) answerTo(r *rollout.Rollout, q *rollout.Inquiry) answer {
-	count := map[wire.Health]int{}
-	for _, id := range q.Controls {
-		seen := t.Inventory.Host(id)
-		if t.isServing(r, seen) && !t.failsOtherwise(id, q) {
-			count[seen.Report.Health]++
-		}
-	}
+	hosts := t.controlsByHealth(r, q)
 	asked := state.Later(q.Since, q.Unhelped)
-	switch passing, failing := count[wire.HealthPassing], count[wire.HealthFailing]; {
+	switch passing, failing := len(hosts[wire.HealthPassing]), len(hosts[wire.HealthFailing]); {
 	case len(q.Controls) > 0 && t.Now.Before(q.Since.Add(scaled(r, askTime))):
 		return unanswered
-	case count[wire.HealthUnchecked] > 0 && t.Now.Before(asked.Add(scaled(r, recoveryTime))):
+	case len(hosts[wire.HealthUnchecked]) > 0 && t.Now.Before(asked.Add(scaled(r, recoveryTime))):
 		return unanswered
 	case passing+failing == 0:
 		return noControls
@@ -74,6 +68,18 @@ func (t *turn) answerTo(r *rollout.Rollout, q *rollout.Inquiry) answer {
 		return controlsFail
 	}
 	return controlsPass
+}
+
+// controlsByHealth returns the controls of an inquiry that can be compared with.
+func (t *turn) controlsByHealth(r *rollout.Rollout, q *rollout.Inquiry) map[wire.Health][]fleet.HostID {
+	hosts := map[wire.Health][]fleet.HostID{}
+	for _, id := range q.Controls {
+		seen := t.Inventory.Host(id)
+		if t.isServing(r, seen) && !t.failsOtherwise(id, q) {
+			hosts[seen.Report.Health] = append(hosts[seen.Report.Health], id)
+		}
+	}
+	return hosts
 }
 
 // isServing reports whether a host is online and not in the middle of an order, so that its health is current. seen may be nil.
@@ -109,11 +115,11 @@ func (t *turn) inquire() {
 	}
 	for r := range t.faults.Each(t.State.Rollouts()) {
 		all := t.troublesOf(r)
-		if len(all.standing)+len(all.tested)+len(all.queued)+len(r.Inquiries)+len(r.Canaries) == 0 {
+		if len(all.standing)+len(all.tested)+len(all.queued)+len(all.outside)+len(r.Inquiries)+len(r.Canaries) == 0 {
 			continue
 		}
 		before := len(t.rec.Updates)
-		for _, step := range []func(*rollout.Rollout, *troubles){t.widenUndos, t.followControls, t.judgeUndo, t.dropNeedlessTests, t.openInquiry, t.followClients, t.tryUndos, t.tryForOthers, t.askClients, t.closeInquiries} {
+		for _, step := range []func(*rollout.Rollout, *troubles){t.widenUndos, t.followControls, t.judgeUndo, t.dropNeedlessTests, t.openInquiry, t.followClients, t.tryUndos, t.tryForOthers, t.askClients, t.closeInquiries, t.outlastStops} {
 			if step(r, all); len(t.rec.Updates) > before {
 				break
 			}
@@ -243,6 +249,9 @@ func dueInquiries(m *index.Moment, at func(time.Time)) {
 			at(state.Later(q.Since, q.Unhelped).Add(scaled(r, recoveryTime)))
 			at(q.Unhelped.Add(r.Watch()))
 			at(t.clientsUndoDue(r, q, all))
+		}
+		for _, x := range slices.Concat(all.outside, all.unrecorded) {
+			at(holdEnds(r, x.Trouble))
 		}
 		for _, x := range all.tested {
 			at(judgedAt(r, x))

@@ -68,11 +68,15 @@ func (t *turn) evidenceOf(r *rollout.Rollout, x reporter, all *troubles) verdict
 	switch {
 	case e.Passed:
 	case x.Test.ForOthers:
-		if t.othersFail(r) {
+		if t.othersFail(r) && !t.allButOneRecovered(r, x, all) {
 			e.Cures = 0
 		}
 	case x.Final && x.seen.Report.Health == wire.HealthFailing:
 		e.Cures, e.Persisted = 0, true
+	case controlsFail && e.Cures > 0 && len(t.controlsByHealth(r, q)[wire.HealthFailing]) == 1:
+		// One host may be ill, or lie. It rules out a proof, but does not outweigh the cure.
+		e.Shared, e.Isolated = false, false
+		return e
 	case controlsFail: // a restart may have helped this host, but hosts fail without the updates
 		e.Cures = 0
 	}
@@ -81,6 +85,24 @@ func (t *turn) evidenceOf(r *rollout.Rollout, x reporter, all *troubles) verdict
 	e.Shared = e.Shared || controlsFail || persistsOnOthersToo
 	e.Isolated = e.Isolated && (!e.Shared || x.Test.ForOthers) // an outage may have ended by itself during the undo
 	return e
+}
+
+// allButOneRecovered reports whether a group has recovered since an undo for others was ordered, and only one host still fails.
+func (t *turn) allButOneRecovered(r *rollout.Rollout, x reporter, all *troubles) bool {
+	failing, recovered := map[fleet.HostID]bool{}, false
+	for _, other := range all.standing {
+		failing[other.seen.ID] = true
+	}
+	for _, q := range r.Inquiries {
+		if !q.Shared {
+			recovered = recovered || q.Recovered.After(x.Test.Ordered)
+			continue
+		}
+		for _, id := range t.controlsByHealth(r, &q)[wire.HealthFailing] {
+			failing[id] = true
+		}
+	}
+	return recovered && len(failing) == 1
 }
 
 // failedFirst returns a few peers of a reporter that have failed the rollout's checks before their own change. They

@@ -92,7 +92,7 @@ func (t *turn) howToUndo(r *rollout.Rollout, x reporter) (partial, able bool) {
 // secondReport returns since when two hosts have had a symptom, or the zero time.
 func secondReport(all *troubles) time.Time {
 	var first, second time.Time
-	for _, x := range slices.Concat(all.standing, all.tested) {
+	for _, x := range slices.Concat(all.standing, all.tested, all.awaitingTest()) {
 		switch {
 		case first.IsZero() || x.Since.Before(first):
 			first, second = x.Since, first

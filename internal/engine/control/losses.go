@@ -68,7 +68,9 @@ func (t *turn) counts(id fleet.HostID, c *gate.Crash) {
 }
 
 func (t *turn) crash(seen *inventory.HostStatus, h state.Host, c gate.Crash) {
-	t.rec.Crashes = append(t.rec.Crashes, t.judge.Event(seen, h, c, len(t.rec.Crashes)))
+	e := t.judge.Event(seen, h, c, len(t.rec.Crashes))
+	e.Loop = t.crashLoop(seen, &h, e)
+	t.rec.Crashes = append(t.rec.Crashes, e)
 }
 
 // losses takes hosts for failed that will not settle by themselves: those that

@@ -7,7 +7,6 @@ import (
 
 	"github.com/afloat-project/afloat/internal/engine/eligible"
 	"github.com/afloat-project/afloat/internal/engine/gate"
-	"github.com/afloat-project/afloat/internal/engine/index"
 	"github.com/afloat-project/afloat/internal/engine/inventory"
 	"github.com/afloat-project/afloat/internal/engine/rollout"
 	"github.com/afloat-project/afloat/internal/engine/state"
@@ -45,18 +44,12 @@ func (t *turn) ingestTrouble(seen *inventory.HostStatus, h *state.Host) bool {
 func (t *turn) newTrouble(seen *inventory.HostStatus, h *state.Host) *state.Trouble {
 	old := h.Trouble
 	switch {
-	case old == nil:
-		return t.gravest(seen, h)
 	case old.Tested():
 		return nil
-	case old.Final:
+	case old != nil && old.Final:
 		return withFailingCheck(old, &seen.Report)
-	case old.Suspects == "":
-		if x := t.gravest(seen, h); x != nil && x.Suspects != "" {
-			return x
-		}
 	}
-	return nil
+	return t.gravest(seen, h)
 }
 
 // withFailingCheck gives a released agent's failure a symptom once its checks fail, because they will show when
@@ -123,20 +116,6 @@ func hasSuspects(r *rollout.Rollout, h *state.Host, x *state.Trouble) bool {
 	}
 	installed := install.Pick.In(r.AllSets()).Releases()
 	return slices.ContainsFunc(x.Releases(r), func(release packages.Release) bool { return slices.Contains(installed, release) })
-}
-
-// gravest returns the first symptom of a report that may be an update's fault, or else the first that holds a rollout, or nil.
-func (t *turn) gravest(seen *inventory.HostStatus, h *state.Host) (holding *state.Trouble) {
-	for _, y := range seen.Report.Troubles {
-		if !y.Symptom.Code.Outside() {
-			if x := t.accusation(seen, h, y); x != nil {
-				return x
-			}
-		} else if r := t.orderedBy(h, y.Nonce); holding == nil && y.Holds && r != nil {
-			holding = &state.Trouble{Rollout: r.ID, Since: t.Now, Symptom: y.Symptom, Detail: state.Clip(y.Detail, state.MaxClaim)}
-		}
-	}
-	return holding
 }
 
 // orderedBy returns the package rollout that has given a host the order with a nonce, or nil.
@@ -222,6 +201,8 @@ type troubles struct {
 	standing, tested, outside []reporter
 	// queued would be standing, but wait for an undo that has another cause.
 	queued []reporter
+	// unrecorded are the troubles of hosts whose recorded one concerns another rollout.
+	unrecorded []reporter
 }
 
 // noTroubles is never changed.
@@ -235,13 +216,19 @@ func anyRollout(s *state.State, meets func(*rollout.Rollout) bool) bool {
 // troublesOf returns the reporters of a rollout. A turn reads the hosts with a trouble once, and no others.
 func (t *turn) troublesOf(r *rollout.Rollout) *troubles {
 	if t.troubles == nil && len(t.State.Troubled()) > 0 {
-		t.troubles = troublesByRollout(t.Moment)
+		t.troubles = t.troublesByRollout()
 	}
 	return cmp.Or(t.troubles[r.ID], noTroubles)
 }
 
-func troublesByRollout(t *index.Moment) map[string]*troubles {
+func (t *turn) troublesByRollout() map[string]*troubles {
 	all := map[string]*troubles{}
+	in := func(rolloutID string) *troubles {
+		if all[rolloutID] == nil {
+			all[rolloutID] = &troubles{}
+		}
+		return all[rolloutID]
+	}
 	for _, id := range t.State.Troubled() {
 		h := t.State.Decided(id)
 		x, r := reporter{h.Trouble, t.Inventory.Host(id)}, t.State.Rollout(h.Trouble.Rollout)
@@ -251,11 +238,12 @@ func troublesByRollout(t *index.Moment) map[string]*troubles {
 		if hasResult := !x.Test.Ended.IsZero(); !hasResult && inventory.Quiet(r, x.seen, t.Now) {
 			continue
 		}
-		if all[r.ID] == nil {
-			all[r.ID] = &troubles{}
+		for _, other := range t.unrecorded(x.seen, h) {
+			of := in(other.Rollout)
+			of.unrecorded = append(of.unrecorded, reporter{other, x.seen})
 		}
 		_, queued := r.Undoing[id]
-		switch of := all[r.ID]; {
+		switch of := in(r.ID); {
 		case x.Tested():
 			of.tested = append(of.tested, x)
 		case x.Suspects == "":
@@ -294,11 +282,16 @@ func (t *turn) symptoms(r *rollout.Rollout, _ gate.Finding) string {
 			return "hosts without the update fail their checks too (" + t.Some(q.Controls) + "); the rollout continues when they recover"
 		}
 	}
-	if len(all.outside) > 0 {
-		x := all.outside[0]
-		return fmt.Sprintf("on %s, %s, so the update cannot be checked; the rollout continues when that ends", t.Inventory.Name(x.seen.ID), x.Symptom)
+	if waiting := all.awaitingTest(); len(waiting) > 0 {
+		return fmt.Sprintf("%s has a lasting symptom after the update: %s; an undo tests it after another symptom of that host",
+			t.Inventory.Name(waiting[0].seen.ID), state.FirstLine(waiting[0].Detail))
 	}
-	return ""
+	return t.holdForStop(r, all)
+}
+
+// awaitingTest returns the unrecorded troubles that accuse updates.
+func (all *troubles) awaitingTest() []reporter {
+	return slices.DeleteFunc(slices.Clone(all.unrecorded), func(x reporter) bool { return x.Suspects == "" })
 }
 
 // holdsFor ends the reason for a hold by one host. It returns "" for a canary whose undo is about to settle the question.

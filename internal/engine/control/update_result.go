@@ -268,17 +268,18 @@ func (t *turn) undoEnded(r *rollout.Rollout, seen *inventory.HostStatus, h *stat
 	if m.To == rollout.Reverted {
 		stays = staying(r, h, result)
 	}
+	var rest packages.Pick
+	if x != nil && order.Only != "" {
+		rest = x.Pick.In(r.AllSets()).Without(func(e packages.Entry) bool { return order.Names(e.Release.Source()) })
+	}
 	switch {
 	case x == nil:
 		return false
 	case m.Broke: // it has all its updates again
 		m.To, m.Code, m.Booted, m.Firmware, m.Outcome = rollout.Soaking, "", nil, state.FirmwareBoot{}, &state.Outcome{Kept: x.Pick}
-	case order.Only != "" && m.To == rollout.Reverted:
-		rest := x.Pick.In(r.AllSets()).Without(func(e packages.Entry) bool { return order.Names(e.Release.Source()) })
-		if rest != "" {
-			m.To, m.Outcome = rollout.Soaking, &state.Outcome{Kept: rest}
-		}
-	case r.Phase.Ending():
+	case rest != "": // it can still undo those, even if this undo has failed
+		m.To, m.Booted, m.Firmware, m.Outcome = rollout.Soaking, nil, state.FirmwareBoot{}, &state.Outcome{Kept: rest}
+	case order.Only != "" && m.To == rollout.Reverted, r.Phase.Ending():
 	default: // it gets the innocent updates again, or is shown as not reverted, and holds nobody
 		m.To, m.Live, m.Outcome = rollout.Waiting, t.restores(h, seen.Report.Kernel), &state.Outcome{}
 	}

@@ -100,13 +100,15 @@ func (t *turn) canary(r *rollout.Rollout, c rollout.Canary) state.UpdateEventKin
 	switch {
 	case awaitsVerdict:
 		return ""
+	case h.Trouble.OutlastedIn(r.ID): // its stopped service has tested nothing
+		return state.CanaryLost
 	case !place.Leased && !soaked: // most orders end a released agent's checks of an update
 		return state.CanaryLost
 	case t.Inventory.AwaitsReport(r, seen, t.Now):
 		return ""
 	case t.dropsOut(r, c, offline):
 		return state.CanaryLost
-	case t.soakIsOver(r, c, seen) && t.mayPass(r, h):
+	case t.soakIsOver(r, c, seen) && t.mayPass(r, seen):
 		return state.CanaryPassed
 	}
 	return ""
@@ -140,9 +142,11 @@ func (t *turn) soakIsOver(r *rollout.Rollout, c rollout.Canary, seen *inventory.
 }
 
 // mayPass reports whether neither the gate, nor missing metrics, nor a symptom leaves a canary's result in doubt.
-func (t *turn) mayPass(r *rollout.Rollout, h *state.Host) bool {
+func (t *turn) mayPass(r *rollout.Rollout, seen *inventory.HostStatus) bool {
 	gateIsOpen := r.Phase.Open() && r.Hold.Rule == ""
-	return gateIsOpen && !h.Trouble.Accuses(r.ID) && !t.Unmeasured(r)
+	hasSymptom := t.State.Decided(seen.ID).Trouble.Accuses(r.ID) ||
+		slices.ContainsFunc(t.troublesOf(r).awaitingTest(), func(x reporter) bool { return x.seen == seen })
+	return gateIsOpen && !hasSymptom && !t.Unmeasured(r)
 }
 
 // lags reports whether a host is stuck or offline in the middle of its order. If that holds no rollout, nobody would end the wait for it.
@@ -260,6 +264,12 @@ func (t *turn) hasBusyHost(r *rollout.Rollout, p *index.Planner) bool {
 // undoUpdates lets single hosts of a rollout undo updates, as the budgets allow.
 func (t *turn) undoUpdates(r *rollout.Rollout) {
 	for _, id := range slices.Sorted(maps.Keys(r.Undoing)) {
+		if t.undoIsMoot(r, id) {
+			t.event(state.UpdateEvent{Kind: state.UndoDropped, Rollout: r.ID, Host: id})
+			return
+		}
+	}
+	for _, id := range slices.Sorted(maps.Keys(r.Undoing)) {
 		if h := t.State.Decided(id); h != nil && h.Rollout != r.ID && !t.full() {
 			t.reclaim(r, id, h)
 		}
@@ -269,30 +279,36 @@ func (t *turn) undoUpdates(r *rollout.Rollout) {
 	}
 }
 
-// undoOrder returns the order by which a host goes back. An agent that can do so undoes only the withdrawn updates.
-// While their revert is stopped, a host with a symptom undoes only its suspects.
+// undoOrder returns the order by which a host goes back. It names updates where the agent can undo them one by one.
 func (t *turn) undoOrder(r *rollout.Rollout, seen *inventory.HostStatus, h *state.Host) packages.Order {
-	whole, undoing := r.Undoing[seen.ID]
 	x := h.InstallOf(r.ID)
-	undoesSome := undoing && !whole
-	canUndoSome := x != nil && seen.Report.Protocol >= wire.UpdatesProtocol
-	if !undoesSome || !canUndoSome {
+	if x == nil || seen.Report.Protocol < wire.UpdatesProtocol {
 		return h.Act.Packages.Reversed()
 	}
-	releases := h.WithdrawnOf(r, x.Pick)
-	if h.Trouble.Accuses(r.ID) && eligible.RevertStopped(t.State, t.Inventory, r) {
-		releases = narrowed(releases, func(release packages.Release) bool { return slices.Contains(h.Trouble.Releases(r), release) })
-	}
 	var sources []string
-	for _, release := range releases {
+	for _, release := range t.namedUndos(r, seen.ID, h) {
 		if packages.CheckName(release.Source()) != nil { // a host has made it up, and a comma would split it
 			return h.Act.Packages.Reversed()
 		}
 		sources = append(sources, release.Source())
 	}
 	order := packages.Order{Undo: true, Set: x.Set, Then: r.Policy.Packages.Then, Only: strings.Join(sources, ",")}
-	if (wire.Desired{Action: wire.ActionPackages, Packages: order, Nonce: r.ID}).Validate() != nil { // too many names
+	tooManyNames := wire.Desired{Action: wire.ActionPackages, Packages: order, Nonce: r.ID}.Validate() != nil
+	if len(sources) == 0 || tooManyNames {
 		return h.Act.Packages.Reversed()
 	}
 	return order
+}
+
+// namedUndos returns the updates that a host undoes next, or nil for all. It repeats no undo that has failed.
+// While the revert is stopped, a host with a symptom undoes only its suspects.
+func (t *turn) namedUndos(r *rollout.Rollout, id fleet.HostID, h *state.Host) []packages.Release {
+	releases := h.NamedUndos(r, id)
+	if h.FailedUndoIn(r) {
+		releases = h.UntriedUndos(r)
+	}
+	if h.Trouble.Accuses(r.ID) && eligible.RevertStopped(t.State, t.Inventory, r) {
+		return narrowed(releases, func(release packages.Release) bool { return slices.Contains(h.Trouble.Releases(r), release) })
+	}
+	return releases
 }

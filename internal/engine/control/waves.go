@@ -118,7 +118,7 @@ func (t *turn) settled(r *rollout.Rollout, i int) bool {
 	if taken == 0 { // earlier waves may have taken all that are fit
 		return i > 0 && r.Policy.Waves[i].Select == nil && p.Fit() > 0
 	}
-	return r.ActingIn(i) <= r.Policy.Waves[i].Stragglers.Of0(taken)
+	return r.ActingIn(i)-t.leftBehind(r, i) <= r.Policy.Waves[i].Stragglers.Of0(taken)
 }
 
 // soaked says that the open wave's soak is over, and that its hosts have come through: each was heard

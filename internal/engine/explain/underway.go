@@ -53,6 +53,9 @@ func whileTaken(t *index.Moment, r *rollout.Rollout, seen *inventory.HostStatus,
 		}
 		return coded(reason.HostDone, eligible.KindNone, "", "rollout %s is done with the host", r.ID)
 	}
+	if revertedAlone := !r.Phase.Ending() && h.Act != nil && h.Act.WayBack; revertedAlone {
+		return coded(tally.PhaseCode(phase), eligible.KindFailed, newRollout, "%s, so afloat reverted rollout %s on it; other hosts keep the change", state.KeptCrashing, r.ID)
+	}
 	return coded(tally.PhaseCode(phase), eligible.KindNone, "", "the host was %s to its state before rollout %s", phase, r.ID)
 }
 

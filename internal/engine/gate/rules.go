@@ -123,7 +123,8 @@ var StopRules = []StopRule{
 		Trigger: fmt.Sprintf("Hosts crashed within `gate.crashes.cap.within` (default: %s) of being patched.", policy.Span(policy.DefaultWithin)),
 		Hold:    fmt.Sprintf("The crashes beyond the baseline exceed `gate.crashes.cap.excess` (default: %s of patched hosts). On a small fleet, that is the first crash.", percent(policy.DefaultExcess)),
 		Revert: fmt.Sprintf("Over the cap with %d crashed hosts, and statistically significant. The second host may belong to another rollout of the same live patch. "+
-			"One crash is enough if that host is the only one patched and the patch has not passed a wave of another rollout.", RevertHosts),
+			"One crash is enough if that host is the only one patched and the patch has not passed a wave of another rollout. "+
+			"A host that crashes again with a new kernel, module, vendor's patch or image reverts it alone.", RevertHosts),
 		Clear: "Read the crashes with `afloat rollout evidence`. " + clearResume},
 	{Name: "crash-evidence", Rule: RuleEvidence, judge: evidence,
 		Trigger: "Patched hosts crash more often than the baseline, or than unpatched hosts.",
@@ -167,7 +168,7 @@ var StopRules = []StopRule{
 	{Name: "update-symptom", Rule: RuleSymptom,
 		Trigger: "A host has a [lasting symptom](verdicts.md#in-a-fleet) within the watch period of its package updates, or someone has stopped a service that its checks need. A finished rollout is not held.",
 		Hold:    "The first host. A canary holds only if unchanged hosts fail too, or none is left to ask, because the others wait for it anyway.",
-		Clear:   "The hold ends when the symptom does, or when an undo has tested it. `afloat rollout resume` continues in spite of it."},
+		Clear:   "The hold ends when the symptom does, or when an undo has tested it. A stop on a single host holds for no longer than the watch period. `afloat rollout resume` continues in spite of it."},
 	{Name: "wave-failures", Rule: RuleFailures, judge: plain(failures),
 		Trigger: "Hosts could not apply the change. A host that fails a package update and is left as it was does not count: it is skipped for now.",
 		Hold:    fmt.Sprintf("More hosts failed in the wave than `waves.failures` (default: %s).", percent(policy.DefaultFailures)),

@@ -195,6 +195,9 @@ func (x *Host) Away(silent bool) bool { return silent || x.Unheard || x.Out || x
 // TakenOut reports whether afloat is changing the host, or has left it out of service and no operator has accepted that.
 func (x *Host) TakenOut() bool {
 	h := x.Decided
+	if h != nil && h.Trouble.OutlastedIn(h.Rollout) && h.Phase != rollout.Reverting { // what keeps it out is someone else's stop
+		return false
+	}
 	if x.Acting || !x.Out || h == nil {
 		return x.Acting
 	}

@@ -14,6 +14,11 @@ func (s *State) applyCrash(c CrashEvent, rec Record) error {
 	if h.Crashes = append(h.Crashes, c.ID); len(h.Crashes) > maxCrashIDs {
 		h.Crashes = slices.Delete(h.Crashes, 0, 1)
 	}
+	if c.Loop != nil {
+		if err := s.undoCrashLoop(c.Host, c.Loop, rec); err != nil {
+			return err
+		}
+	}
 	switch {
 	case c.Kind == wire.CrashNotBack && c.Patched == "": // as a host could once say itself
 		return nil

@@ -75,7 +75,7 @@ type FailedRevert struct {
 	Action  wire.Action `json:"action,omitempty"`
 	// Sources are the source packages that the host could not take back.
 	Sources []string `json:"sources,omitempty"`
-	// Returned is set if the revert broke the host, and it is healthy with the newer versions again.
+	// Returned is set if the host keeps its place in the rollout: it is healthy with the newer versions again, or has other updates left.
 	Returned bool `json:"returned,omitempty"`
 }
 
@@ -130,7 +130,7 @@ func (h *Host) setInstall(x Install) {
 // expireUndo flags a host that was offline for as long as a rollout could be reverted.
 func (h *Host) expireUndo(r *rollout.Rollout, whole bool, at time.Time) {
 	x := h.InstallOf(r.ID)
-	if x == nil || h.SkipsRevert(r) {
+	if x == nil || h.FailedUndoIn(r) {
 		return
 	}
 	releases := h.WithdrawnOf(r, x.Pick)

@@ -87,6 +87,7 @@ const (
 	CanaryLost    UpdateEventKind = "canary-lost"     // Host cannot finish its soak, so another takes its place
 	SoakFailed    UpdateEventKind = "soak-failed"     // before verdictsVersion: Host failed its checks in rotation, and has to undo its set
 	UndoDue       UpdateEventKind = "undo-due"        // Host was given up, and has come back with the set of a reverted rollout
+	UndoDropped   UpdateEventKind = "undo-dropped"    // Host no longer has the action that it was to undo
 	Stranded      UpdateEventKind = "stranded"        // Host was given up, and may have all of its order
 	UpdateBlocked UpdateEventKind = "update-blocked"  // Release is blocked
 	BlockAdopted  UpdateEventKind = "block-adopted"   // Shard has blocked or unblocked Release
@@ -134,6 +135,11 @@ func (s *State) applyUpdateEvent(e UpdateEvent, rec Record) error {
 		return nil
 	case HostRejoined:
 		return s.with(e.Rollout, func(r *rollout.Rollout) error { return s.rejoin(r, e.Host, rec) })
+	case UndoDropped:
+		return s.with(e.Rollout, func(r *rollout.Rollout) error {
+			dropUndo(r, e.Host)
+			return nil
+		})
 	case RetryDropped:
 		return s.with(e.Rollout, func(r *rollout.Rollout) error {
 			r.EndRetry(false)
@@ -301,6 +307,9 @@ func (m *updateMove) apply(id fleet.HostID, h *Host, act *Act) {
 		h.FailedRevert = nil
 	}
 	if act.Action != wire.ActionPackages {
+		if m.To == rollout.Reverting && len(m.r.Sets) == 0 {
+			dropUndo(m.r, id)
+		}
 		return
 	}
 	m.followTest(id, h, act)
@@ -335,7 +344,10 @@ func (m *updateMove) noteFailedRevert(h *Host, act *Act) {
 		pick = x.Pick
 	}
 	releases := m.releasesOf(pick)
-	if act.Packages.Only != "" {
+	switch order := act.Packages; {
+	case order.Only != "" && m.rec.Version >= separateUndosVersion:
+		releases = without(releases, func(release packages.Release) bool { return !order.Names(release.Source()) })
+	case order.Only != "":
 		releases = h.WithdrawnOf(m.r, pick)
 	}
 	h.failRevert(FailedRevert{Rollout: m.r.ID, Reason: m.Reason, At: m.at, Action: act.Action, Returned: m.To == rollout.Soaking}, releases)
@@ -351,16 +363,18 @@ func (m *updateMove) noteStays(h *Host) {
 		names = append(names, string(release))
 	}
 	why := "the host undid the rest, but keeps " + humanize.List(names, 5, len(names)) + ": " + cmp.Or(m.Outcome.WhyStays, "it has no copy of an old version")
-	h.failRevert(FailedRevert{Rollout: m.r.ID, Reason: why, At: m.at, Action: wire.ActionPackages}, m.Outcome.Stays)
+	failedBefore := m.rec.Version >= separateUndosVersion && h.FailedUndoIn(m.r)
+	h.failRevert(FailedRevert{Rollout: m.r.ID, Reason: why, At: m.at, Action: wire.ActionPackages, Returned: failedBefore}, m.Outcome.Stays)
 }
 
 // undone follows a host whose undo has ended.
 func (m *updateMove) undone(id fleet.HostID, h *Host) {
 	x := h.InstallOf(m.r.ID)
 	dropUndo(m.r, id) // an operator may have named updates during the undo
+	keepsOthers := m.To == rollout.Soaking && m.rec.Version >= separateUndosVersion
 	switch {
 	case x == nil:
-	case m.revertFailed():
+	case m.revertFailed() && !keepsOthers:
 		m.endTrial(id, nil)
 		m.noteUndone(h, *x, nil)
 		h.setInstall(Install{Rollout: x.Rollout, Set: x.Set, Lacks: reason.RevertFailed})
@@ -442,9 +456,17 @@ func (m *updateMove) installed(id fleet.HostID, h *Host, act *Act) {
 			m.s.noteHealthyPeer(m.r, release, x.Peers, 1)
 		}
 	}
-	if m.endTrial(id, kept); len(h.WithdrawnOf(m.r, x.Pick)) > 0 {
+	if m.endTrial(id, m.running(kept)); len(h.WithdrawnOf(m.r, x.Pick)) > 0 {
 		m.s.orderUndo(m.r, id, false)
 	}
+}
+
+// running returns those of a canary's installed updates that it tests.
+func (m *updateMove) running(installed []packages.Release) []packages.Release {
+	if len(m.NotRun) == 0 {
+		return installed
+	}
+	return without(installed, func(release packages.Release) bool { return slices.Contains(m.NotRun, release) })
 }
 
 // endTrial starts the soak of a canary with the updates that it has kept, and frees the others.

@@ -68,7 +68,9 @@ type Record struct {
 // and standing policies. Version 6 adds the rollouts of feeds. Version 7 tests, blocks and
 // reverts each package update separately, and classifies failures by code. Version 8 lets rollouts overlap on a host.
 // Version 9 blocks an update only with proof, and tries suspects again. How crashes are weighed changes for all
-// records: what was decided by that is a record of its own. Version 10 adds a host's proof by a harmless test.
+// records: what was decided by that is a record of its own. Version 10 adds a host's proof by a harmless test,
+// the revert of one host that keeps crashing, the end of a hold for a foreign stop, and the updates that a canary
+// does not run. From 10 on, a failed undo of some updates leaves the others undoable.
 const RecordVersion = 10
 
 // partsVersion is the first record version in which a rollout owns a part of a host, and not the whole host.
@@ -136,6 +138,8 @@ type Move struct {
 	// Trial are the updates of which the one admitted host is the canary. Carry adds to the rollout's sets.
 	Trial []packages.Release `json:"trial,omitempty"`
 	Carry *packages.Set      `json:"carry,omitempty"`
+	// NotRun are the updates that the one host does not test as their canary, because its services keep their old code.
+	NotRun []packages.Release `json:"not_run,omitempty"`
 	// Suspects are the blocked updates that the admitted hosts try again. Deferred is set if they leave others for later.
 	Suspects []packages.Release `json:"suspects,omitempty"`
 	Deferred bool               `json:"deferred,omitempty"`
@@ -164,7 +168,7 @@ type Move struct {
 // Like says whether two moves differ in nothing but their hosts.
 func (m Move) Like(o Move) bool {
 	return o.Rollout == m.Rollout && o.Wave == m.Wave && o.To == m.To && o.Live == m.Live && o.Reason == m.Reason && o.Gone == m.Gone && same(o.Act, m.Act) && same(o.Booted, m.Booted) &&
-		sameRestarts(o.Restarts, m.Restarts) && o.Code == m.Code && o.Deferred == m.Deferred && o.Free == m.Free && o.Canary == m.Canary && o.Broke == m.Broke && o.Persisted == m.Persisted && o.Firmware == m.Firmware && o.Carry == m.Carry && len(o.Trial)+len(m.Trial) == 0 && (o.Outcome == m.Outcome || reflect.DeepEqual(o.Outcome, m.Outcome))
+		sameRestarts(o.Restarts, m.Restarts) && o.Code == m.Code && o.Deferred == m.Deferred && o.Free == m.Free && o.Canary == m.Canary && o.Broke == m.Broke && o.Persisted == m.Persisted && o.Firmware == m.Firmware && o.Carry == m.Carry && len(o.Trial)+len(m.Trial)+len(o.NotRun)+len(m.NotRun) == 0 && (o.Outcome == m.Outcome || reflect.DeepEqual(o.Outcome, m.Outcome))
 }
 
 func sameRestarts(a, b *restart.Outcome) bool { return a == b || a != nil && b != nil && a.Equal(*b) }
@@ -195,6 +199,8 @@ type CrashEvent struct {
 	// another one that may have done it as well.
 	Patched string `json:"patched,omitempty"`
 	Also    string `json:"also,omitempty"`
+	// Loop is nil unless the host has to undo a change, because it keeps crashing.
+	Loop *CrashLoop `json:"loop,omitempty"`
 	// Control are the rollouts that compare it with the hosts that ran their patch
 	// and those that did not.
 	Control []ControlGroup `json:"control,omitempty"`

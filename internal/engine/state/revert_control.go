@@ -87,12 +87,6 @@ func (m *updateMove) followRevert(id fleet.HostID, act *Act) {
 // maxBroken bounds Back.Broke. Two entries stop any revert.
 const maxBroken = 16
 
-// SkipsRevert reports whether a host has returned to the change of a rollout, because the revert broke it.
-// It reverts again only after an operator has released it. The host may be nil.
-func (h *Host) SkipsRevert(r *rollout.Rollout) bool {
-	return h != nil && h.FailedRevert != nil && h.FailedRevert.Returned && h.FailedRevert.Rollout == r.ID && !h.Trouble.TestedIn(r.ID)
-}
-
 // AwaitsUndo reports whether any host has yet to undo updates of a rollout.
 func (s *State) AwaitsUndo(r *rollout.Rollout) bool {
 	for id := range r.Undoing {
@@ -111,6 +105,9 @@ func (m *updateMove) dropOverwritten(id fleet.HostID, h *Host, installed []packa
 		whole = whole || r.Phase == rollout.PhaseReverting
 		if r == m.r || !queued && !whole {
 			continue
+		}
+		if m.rec.Version >= separateUndosVersion && h.FailedUndoIn(r) {
+			x = h.forgetOverwritten(r, x, installed)
 		}
 		due := h.WithdrawnOf(r, x.Pick)
 		if whole {

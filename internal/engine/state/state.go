@@ -137,13 +137,13 @@ func (s *State) Permits(id string) bool {
 	return r != nil && r.Phase != rollout.PhasePaused && r.Hold.Rule == ""
 }
 
-// PermitsHost is Permits for one host. A paused or held rollout still lets a host undo package updates.
+// PermitsHost is Permits for one host. A paused or held rollout still lets a host go back.
 func (s *State) PermitsHost(rolloutID string, id fleet.HostID) bool {
 	h := s.Decided(id)
 	if permits := s.Permits(rolloutID); permits || h == nil || h.Rollout != rolloutID {
 		return permits
 	}
-	undoes := h.Act != nil && h.Act.WayBack && h.Act.Action == wire.ActionPackages
+	undoes := h.Act != nil && h.Act.WayBack
 	return undoes || mayEndStuckHold(s.rollouts[rolloutID], h)
 }
 

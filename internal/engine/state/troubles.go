@@ -30,6 +30,8 @@ type Trouble struct {
 	Early bool `json:"early,omitempty"`
 	// Final is set for the failed order of a released agent, which never reports that the symptom has ended.
 	Final bool `json:"final,omitempty"`
+	// Outlasted is set once the rollout no longer waits for a cause that lies outside to end.
+	Outlasted bool `json:"outlasted,omitempty"`
 	// Test is zero until the host is to undo its updates.
 	Test UndoTest `json:"test,omitzero"`
 }
@@ -57,6 +59,11 @@ func (t UndoTest) awaits(act *Act) bool {
 // Accuses reports whether updates of a rollout may have caused the trouble, which may be nil.
 func (x *Trouble) Accuses(rolloutID string) bool {
 	return x != nil && x.Rollout == rolloutID && x.Suspects != ""
+}
+
+// OutlastedIn reports whether a rollout goes on without the host that has the trouble, which may be nil.
+func (x *Trouble) OutlastedIn(rolloutID string) bool {
+	return x != nil && x.Rollout == rolloutID && x.Outlasted
 }
 
 // Tested reports whether an undo tests the trouble, which may be nil.

@@ -11,7 +11,8 @@ func (m *updateMove) endUndo(id fleet.HostID, h *Host) {
 	x, count := h.InstallOf(m.r.ID), &m.r.Undo
 	named := x != nil && count.Concerns(m.releasesOf(x.Pick))
 	m.undone(id, h)
-	_, again := m.r.Undoing[id]
+	_, queued := m.r.Undoing[id]
+	again := queued && !h.SkipsRevert(m.r)
 	stays := m.Outcome != nil && count.Concerns(m.Outcome.Stays)
 	failed := stays || m.Broke || m.revertFailed()
 	goesOn := again && !m.Broke // a further undo is queued, and counts when it ends

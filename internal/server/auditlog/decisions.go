@@ -65,7 +65,8 @@ func decisions(r state.Record) []audit.Entry {
 		out = append(out, audit.Entry{What: "wave." + string(w.What), Target: fmt.Sprintf("%s wave %d", w.Rollout, w.Wave+1), Reason: w.Verdict.With(w.Why)})
 	}
 	for _, m := range r.Moves {
-		if m.To == rollout.Waiting && m.Outcome != nil {
+		undoFailedInPart := m.To == rollout.Soaking && m.Code == reason.RevertFailed
+		if m.Outcome != nil && (m.To == rollout.Waiting || undoFailedInPart) {
 			out = append(out, outcomeEntries(m)...)
 		} else if m.Orders() || m.To == rollout.Reverted {
 			out = append(out, audit.Entry{What: "host." + string(m.To), Target: targets(m), Reason: m.Reason})
@@ -79,7 +80,11 @@ func decisions(r state.Record) []audit.Entry {
 		out = append(out, audit.Entry{What: "bundle." + string(state.Allow), Target: a.Rollout, Reason: "rollout " + a.Culprit + " could have caused the same crashes, and has crashed hosts alone"})
 	}
 	for _, c := range r.Crashes {
-		out = append(out, audit.Entry{What: "host.crash", Target: string(c.Host), Reason: fmt.Sprintf("%s: %s", c.Kind, c.Text)})
+		why := fmt.Sprintf("%s: %s", c.Kind, c.Text)
+		if c.Loop != nil {
+			why += "; it keeps crashing, so it reverts the kernel code of rollout " + c.Loop.Rollout
+		}
+		out = append(out, audit.Entry{What: "host.crash", Target: string(c.Host), Reason: why})
 	}
 	if c := r.Command; c != nil && c.Standing != nil && c.Standing.Kind.ByScheduler() {
 		out = append(out, audit.Entry{What: "policy." + string(c.Standing.Kind), Target: c.Standing.Name, Reason: c.Standing.Reason + c.Rollout})
@@ -163,7 +168,11 @@ func updateEntries(r state.Record) (out []audit.Entry) {
 		case state.BlockReviewed:
 			out = append(out, audit.Entry{What: "update.suspected", Target: string(e.Release), Reason: "an earlier release of afloat blocked it without proof; " + e.Ruling.String()})
 		case state.TroubleNoted:
-			out = append(out, audit.Entry{What: "host.symptom", Target: fmt.Sprintf("%s: %s", e.Rollout, e.Host), Reason: e.Trouble.Detail})
+			why := e.Trouble.Detail
+			if e.Trouble.Outlasted {
+				why += "; the rollout goes on without the host"
+			}
+			out = append(out, audit.Entry{What: "host.symptom", Target: fmt.Sprintf("%s: %s", e.Rollout, e.Host), Reason: why})
 		case state.TroubleEnded:
 			out = append(out, audit.Entry{What: "host.symptom-ended", Target: fmt.Sprintf("%s: %s", e.Rollout, e.Host)})
 		case state.UndoJudged:
