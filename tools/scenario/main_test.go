@@ -20,6 +20,8 @@ func TestMain(m *testing.M) {
 	switch filepath.Base(os.Args[0]) {
 	case "afloat":
 		os.Exit(cli.Main())
+	case workerName:
+		err = serveCalls()
 	case "curl":
 		err = printURL(os.Args[len(os.Args)-1])
 	default:
@@ -51,12 +53,16 @@ func runWithCLI(m *testing.M) error {
 	if err != nil {
 		return err
 	}
-	if err := errors.Join(os.Symlink(self, filepath.Join(dir, "afloat")), os.Symlink(self, filepath.Join(dir, "curl"))); err != nil {
-		return err
+	for _, name := range []string{"afloat", workerName, "curl"} {
+		if err := os.Symlink(self, filepath.Join(dir, name)); err != nil {
+			return err
+		}
 	}
 	if err := os.Setenv("PATH", dir+string(os.PathListSeparator)+os.Getenv("PATH")); err != nil {
 		return err
 	}
+	var workers workerPool
+	runProgram = workers.run
 	m.Run()
-	return os.RemoveAll(dir)
+	return errors.Join(workers.close(), os.RemoveAll(dir))
 }

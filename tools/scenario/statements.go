@@ -9,6 +9,7 @@ import (
 	"os"
 	"os/exec"
 	"path"
+	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
@@ -270,7 +271,10 @@ func (r *runner) apply(ctx context.Context, l line) error {
 	if err := r.say("apply " + l.text); err != nil {
 		return err
 	}
-	err := r.command(ctx, `cat >"$STATE/p.yaml"; afloat apply "$STATE/p.yaml"`, l.text)
+	if err := os.WriteFile(filepath.Join(r.dir, "p.yaml"), []byte(l.text), 0o644); err != nil {
+		return err
+	}
+	err := r.command(ctx, `afloat apply "$STATE/p.yaml"`)
 	switch {
 	case err != nil || r.auditor == nil:
 		return err
@@ -284,7 +288,7 @@ func (r *runner) shell(ctx context.Context, l line) error {
 	if err := r.say("$ " + l.text); err != nil {
 		return err
 	}
-	return r.command(ctx, l.text, "")
+	return r.command(ctx, l.text)
 }
 
 // maxOutput is how much of a command's output expectations can see, in bytes.
@@ -305,7 +309,7 @@ func (w *world) environment() []string {
 }
 
 // command runs a shell command while the clock stands still. Its failure is printed, and is no error.
-func (r *runner) command(ctx context.Context, text, stdin string) error {
+func (r *runner) command(ctx context.Context, text string) error {
 	return r.operate(ctx, func() error {
 		if err := r.server.RecordExposure(ctx); err != nil {
 			return err
@@ -313,11 +317,11 @@ func (r *runner) command(ctx context.Context, text, stdin string) error {
 		var output firstBytes
 		cmd := exec.CommandContext(ctx, "bash", "-c", text)
 		cmd.Env = r.environment()
-		cmd.Stdin, cmd.Stdout = strings.NewReader(stdin), io.MultiWriter(r.out, &output)
+		cmd.Stdout = io.MultiWriter(r.out, &output)
 		cmd.Stderr = cmd.Stdout
-		err := cmd.Run()
-		r.output, r.exit = string(output), cmd.ProcessState.ExitCode()
-		if _, failed := errors.AsType[*exec.ExitError](err); failed {
+		err := runProgram(ctx, cmd)
+		r.output, r.exit = string(output), exitCode(err)
+		if _, failed := errors.AsType[exitError](err); failed {
 			_, err = fmt.Fprintln(r.out, "[", err, "]")
 		}
 		return err

@@ -112,8 +112,8 @@ func (s *surfaces) run(program string, args ...string) (output string, refused e
 	var stdout, stderr bytes.Buffer
 	cmd := exec.CommandContext(ctx, program, args...)
 	cmd.Env, cmd.Dir, cmd.Stdout, cmd.Stderr = append(s.environment(), "TZ=UTC"), s.dir, &stdout, &stderr
-	err := cmd.Run()
-	if code := cmd.ProcessState.ExitCode(); err != nil && (code != 2 && code != 3 || program == "bash" && strings.HasPrefix(stderr.String(), "bash:")) {
+	err := runProgram(ctx, cmd)
+	if code := exitCode(err); err != nil && (code != 2 && code != 3 || program == "bash" && strings.HasPrefix(stderr.String(), "bash:")) {
 		return "", fmt.Errorf("%s: %w: %.300s", strings.Join(args, " "), err, stderr.String())
 	}
 	return stdout.String(), nil
