@@ -16,7 +16,7 @@ func (j *Journal) LastAction() changes.Action {
 	a := changes.Action{Nonce: last.Nonce, Kind: last.Action, Object: last.Object, Active: last.open() || last.Returning, Done: last.Done, Failure: last.Failed}
 	switch u, v := j.Update, j.Vendor; {
 	case u != nil && u.Nonce == a.Nonce:
-		a.Active, a.Booting, a.Restarted, a.Downtime = u.Active(), u.Step == StepBooting, u.Services.Restart, u.Downtime
+		a.Active, a.Booting, a.Restarted, a.Downtime = u.Active(), u.Step == StepBooting, u.Restarted(), u.Downtime
 		a.Revert, a.Failure = u.Undo, cmp.Or(a.Failure, u.Cause)
 	case v != nil && v.Nonce == a.Nonce:
 		a.Active = v.Step != VendorWatch && v.Step != VendorKeep && v.Step != VendorDone

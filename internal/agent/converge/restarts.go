@@ -23,6 +23,7 @@ func withoutUnits(units []string, lists ...[]string) []string {
 func (u Update) restarted(x Outdated) Update {
 	done := withoutUnits(u.Units, x.Misconfigured, x.Untouched, x.Deferred, x.Unable)
 	u.Services.Restart, u.Stopped = unionOfUnits(u.Services.Restart, done), withoutUnits(u.Stopped, done)
+	u.ByOthers = withoutUnits(u.ByOthers, done)
 	u.Reloaded, u.Unable = x.Reloaded, unionOfUnits(withoutUnits(u.Unable, done), x.Unable)
 	for _, name := range x.Deferred {
 		u.Services.Left = append(slices.Clip(u.Services.Left), restart.Left{Unit: name, Code: reason.RestartNeedsStopped})
@@ -38,6 +39,16 @@ func (u Update) restarted(x Outdated) Update {
 	return u.to(StepVerify)
 }
 
+// measured takes over what a result of the health checks says about the restarts so far.
+func (r Restarting) measured(status UpdateStatus) Restarting {
+	r.ByOthers = unionOfUnits(r.ByOthers, status.ByOthers)
+	r.Downtime = slices.DeleteFunc(slices.Clone(status.Downtime), func(o restart.Outage) bool { return slices.Contains(r.ByOthers, o.Unit) && !o.Lasts })
+	return r
+}
+
+// Restarted returns the services that afloat or the scripts of its packages have restarted.
+func (r Restarting) Restarted() []string { return withoutUnits(r.Services.Restart, r.ByOthers) }
+
 // Restarts returns Report.Restarts.
 func (j *Journal) Restarts() *wire.Restarts {
 	a, u := j.OrderedAction, j.Update
@@ -47,7 +58,7 @@ func (j *Journal) Restarts() *wire.Restarts {
 	var o restart.Outcome
 	switch {
 	case u.isFor(a.Nonce):
-		o = u.Services
+		o = restart.Outcome{Restart: u.Restarted(), Left: u.Services.Left}
 	case !a.Done:
 	case a.Action == wire.ActionRestart:
 		o.Restart = []string{a.Object}

@@ -63,6 +63,8 @@ type UpdateStatus struct {
 	Renewed []string
 	// Downtime is that of the update at the last result of the health checks.
 	Downtime []restart.Outage
+	// ByOthers are the services of Renewed and Downtime whose restart afloat has not caused.
+	ByOthers []string
 }
 
 // Outdated is what still runs replaced code after packages have changed.

@@ -88,6 +88,8 @@ type Restarting struct {
 	// Rules are the policy's restart rules, which outlast its order. Services is what has come of them so far.
 	Rules    restart.Rules   `json:"rules,omitzero"`
 	Services restart.Outcome `json:"services,omitzero"`
+	// ByOthers are those of Services.Restart that someone else has restarted. They run the new code, so they are watched, but not reported.
+	ByOthers []string `json:"by_others,omitempty"`
 	// Downtime is how long services have been down since the update began, or since its last boot.
 	Downtime []restart.Outage `json:"downtime,omitempty"`
 }

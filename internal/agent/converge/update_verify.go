@@ -13,7 +13,7 @@ import (
 func (t *turn) verifyUpdate(u Update) bool {
 	running, probes := t.o.Kernel.Release, t.o.Probes
 	if probes.Known {
-		u.Downtime = t.o.Update.Downtime
+		u.Restarting = u.measured(t.o.Update)
 	}
 	fellBack := u.Release != "" && u.Release != running
 	switch {

@@ -196,6 +196,7 @@ func (h *Executor) noteUpdateResult(ctx context.Context, r evidence.Result) {
 	if r.Known && h.hands.Packages != nil {
 		_, scope := h.scopeOf(j)
 		h.hands.seen.update.Downtime = h.hands.Packages.Downtime(ctx, j.Update.Of, h.beganAt(j), scope.Touched, u.downs.Ignored())
+		h.hands.seen.update.ByOthers = h.foreignRestarts(ctx, j, h.hands.seen.update)
 	}
 }
 
