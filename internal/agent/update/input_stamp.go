@@ -40,6 +40,7 @@ func (u *Updater) Stamp(ctx context.Context, of converge.InstalledSet, paths []s
 	s := stamper{root: u.Root, since: u.store.prepared(of.Tx), lines: map[string]string{}, visited: map[string]bool{}}
 	for _, path := range paths {
 		s.add(filepath.Clean(path))
+		s.addDir(filepath.Clean(path))
 	}
 	if len(s.visited) > maxStamped {
 		return ""
@@ -91,6 +92,17 @@ func (s *stamper) add(path string) {
 		}
 	case info.Mode().IsRegular():
 		s.addFile(path, file, info)
+	}
+}
+
+// addDir records a directory that a complaint names, which someone may create or open up. Those below it come and go with packages.
+func (s *stamper) addDir(path string) {
+	info, err := os.Lstat(visible(filepath.Join(s.root, path)))
+	if err != nil || !info.IsDir() {
+		return
+	}
+	if stat, ok := info.Sys().(*syscall.Stat_t); ok {
+		s.lines[path] = fmt.Sprintf("%v %d %d", info.Mode(), stat.Uid, stat.Gid)
 	}
 }
 

@@ -26,6 +26,12 @@ func TestExamineTellsAPassFromNoResult(t *testing.T) {
 		"the service is down":           {down, complains, false, true},
 		"its runtime directory is gone": {down + "\nRuntimeDirectory=nginx", complains, false, false},
 		"it lacks a runtime file":       {down, "echo cannot open /run/nginx/pid; exit 1", false, false},
+		"a name does not resolve":       {running, "echo 'host not found in upstream \"db\"'; exit 1", false, false},
+		"HAProxy cannot resolve it":     {running, "echo \"could not resolve address 'db'\"; exit 1", false, false},
+		"an address is missing":         {running, "echo 'bind() to 192.0.2.1:80 failed (99: Cannot assign requested address)'; exit 1", false, false},
+		"the disk is full":              {running, "echo 'No space left on device'; exit 1", false, false},
+		"a directory is closed":         {running, "echo 'cannot load key: Permission denied'; exit 1", false, false},
+		"it lacks a log directory":      {running, "echo cannot open /var/log/shop/access.log; exit 1", false, false},
 		"it is killed":                  {running, "kill -9 $$", false, false},
 		"there is no test":              {describe("/bin/true"), "exit 0", false, false},
 	} {
