@@ -73,12 +73,14 @@ func NetworkOf(name string) Network {
 
 func always(Running) bool { return true }
 
-// sshForwards reports whether an SSH client has a remote forward on its command line.
+// sshForwards reports whether an SSH client has a forward on its command line. Peers are alike, so one
+// that leads to a peer implies one that leads here.
 func sshForwards(p Running) bool {
 	return slices.ContainsFunc(p.Args, func(arg string) bool {
 		options, isOption := strings.CutPrefix(arg, "-")
-		byLetter := isOption && strings.Contains(options, "R")
-		return byLetter || strings.Contains(strings.ToLower(arg), "remoteforward")
+		byLetter := isOption && strings.ContainsAny(options, "RL")
+		lower := strings.ToLower(arg)
+		return byLetter || strings.Contains(lower, "remoteforward") || strings.Contains(lower, "localforward")
 	})
 }
 

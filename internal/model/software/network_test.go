@@ -51,9 +51,11 @@ func TestForwards(t *testing.T) {
 		"an empty directory":     {haproxy + " -f /etc/haproxy/conf.d", files{haproxyConf: defaults}, false},
 		"a file that is missing": {haproxy, nil, true},
 
-		"a backup over SSH": {"/usr/bin/ssh backup rsync --server", nil, false},
-		"a remote forward":  {"/usr/bin/ssh -NR 2380:localhost:2380 peer", nil, true},
-		"a tunnel":          {"/usr/bin/stunnel4", nil, true},
+		"a backup over SSH":   {"/usr/bin/ssh backup rsync --server", nil, false},
+		"a local forward":     {"/usr/bin/ssh -N -L 7001:localhost:7000 peer", nil, true},
+		"a forward by option": {"/usr/bin/ssh -o LocalForward=7001:localhost:7000 peer", nil, true},
+		"a remote forward":    {"/usr/bin/ssh -NR 2380:localhost:2380 peer", nil, true},
+		"a tunnel":            {"/usr/bin/stunnel4", nil, true},
 	} {
 		args := strings.Fields(tt.command)
 		if got := NetworkOf(path.Base(args[0])).Forwards(Running{args[0], args, tt.files.read}); got != tt.want {
