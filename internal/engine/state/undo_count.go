@@ -12,7 +12,8 @@ func (m *updateMove) endUndo(id fleet.HostID, h *Host) {
 	named := x != nil && count.Concerns(m.releasesOf(x.Pick))
 	m.undone(id, h)
 	_, queued := m.r.Undoing[id]
-	again := queued && !h.SkipsRevert(m.r)
+	skipsIt := m.rec.Version >= separateUndosVersion && h.SkipsRevert(m.r)
+	again := queued && !skipsIt
 	stays := m.Outcome != nil && count.Concerns(m.Outcome.Stays)
 	failed := stays || m.Broke || m.revertFailed()
 	goesOn := again && !m.Broke // a further undo is queued, and counts when it ends
