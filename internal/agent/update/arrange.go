@@ -18,6 +18,7 @@ import (
 // It orders the installation by what stops each service and what each uses. It also leaves out the packages whose
 // scripts would restart a misconfigured service. Each call starts from the transaction as it was prepared.
 func (u *Updater) Arrange(ctx context.Context, services []restart.Service, misconfigured []converge.Misconfigured, running string, installed []converge.InstalledSet) (p converge.PreparedUpdate, err error) {
+	u.noteStoppers(services)
 	err = u.exclusive(ctx, func() (err error) {
 		last := &u.prepared
 		s := last.original

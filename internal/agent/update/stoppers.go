@@ -3,12 +3,14 @@ package update
 import (
 	"context"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/afloat-project/afloat/internal/host/pkgdb"
 	"github.com/afloat-project/afloat/internal/host/pkgmgr"
 	"github.com/afloat-project/afloat/internal/host/scriptlog"
 	"github.com/afloat-project/afloat/internal/model/packages"
+	"github.com/afloat-project/afloat/internal/model/restart"
 )
 
 // scriptRuns is when packages' scripts have run for the set with a nonce. A restart of the agent loses it,
@@ -42,7 +44,7 @@ func (u *Updater) Scripted() []string { return u.timeline().Packages() }
 type stopContext struct {
 	// running are the packages whose scripts may have run, as scriptlog.Timeline.At returns them.
 	running []string
-	// owners have the service's unit file or script. changed is set if the update has one of them.
+	// owners have the service's unit file or script, or are known to stop it. changed is set if the update has one of them.
 	owners  []string
 	changed bool
 	// named is set if a script of running has a command that stops the service.
@@ -63,13 +65,35 @@ func (c stopContext) byPackage() bool {
 func (u *Updater) stopContextOf(ctx context.Context, s down, at time.Time, changes []pkgmgr.Change, scope Scope) stopContext {
 	c := stopContext{running: u.timeline().At(at), oldProcessExited: !s.requested && s.Age >= scope.Changing}
 	c.owners, _, _ = u.Origins.Of(ctx, s.Name)
+	if known := u.stoppers.Load(); known != nil {
+		c.owners = append(c.owners, (*known)[s.Name]...)
+	}
 	c.changed = changesAny(pkgmgr.Transaction{Changes: changes}, c.owners)
 	database, _ := u.Database()
 	switch {
 	case database.Format == packages.RPM && slices.Contains(c.running, scriptlog.Closing):
-		c.named = database.StopsUnit(ctx, u.Scripted(), s.Name)
+		ownStopsSomething := c.changed && len(database.StopWords(ctx, c.owners)) > 0
+		c.named = ownStopsSomething || namesUnit(database.StopWords(ctx, u.Scripted()), s.Name)
 	case database.Format == packages.Deb && len(c.running) > 0:
-		c.named = database.StopsUnit(ctx, c.running, s.Name)
+		c.named = namesUnit(database.StopWords(ctx, c.running), s.Name)
 	}
 	return c
+}
+
+// noteStoppers remembers which packages stop each service, before an update replaces their scripts.
+// PostgreSQL's server package stops a unit of another package, through a function that does not name it.
+func (u *Updater) noteStoppers(services []restart.Service) {
+	stoppers := map[string][]string{}
+	for _, s := range services {
+		stoppers[s.Unit] = s.StoppedBy
+	}
+	u.stoppers.Store(&stoppers)
+}
+
+// namesUnit reports whether one of a command's words is a unit, or its init script.
+func namesUnit(words []string, unit string) bool {
+	return slices.ContainsFunc(words, func(word string) bool {
+		name := strings.TrimPrefix(word, "/etc/init.d/")
+		return name == unit || name+".service" == unit
+	})
 }

@@ -8,10 +8,12 @@ import (
 	"time"
 
 	"github.com/afloat-project/afloat/internal/agent/converge"
+	"github.com/afloat-project/afloat/internal/host/pkgdb"
 	"github.com/afloat-project/afloat/internal/host/pkgmgr"
 	"github.com/afloat-project/afloat/internal/host/scriptlog"
 	"github.com/afloat-project/afloat/internal/host/unit"
 	"github.com/afloat-project/afloat/internal/model/packages"
+	"github.com/afloat-project/afloat/internal/model/restart"
 )
 
 func TestAStopIsAPackagesOnlyWhileItsScriptRuns(t *testing.T) {
@@ -38,6 +40,8 @@ func TestAStopIsAPackagesOnlyWhileItsScriptRuns(t *testing.T) {
 		"a new process that exits at once":   {aged(service("db", unit.Stopped, 58), 62), false, "failed [db]"},
 		"by its own trigger":                 {service("php", unit.Stopped, 25), true, "halted [php]"},
 		"by a script that names it":          {service("mail", unit.Stopped, 40), true, "halted [mail]"},
+		"by a script that was known to":      {service("pg@main", unit.Stopped, 40), true, "followed [pg@main]"},
+		"a backup of that service":           {service("pg@main", unit.Stopped, 25), true, "foreign [pg@main]"},
 		"after that script":                  {service("mail", unit.Stopped, 25), true, "foreign [mail]"},
 		"during a script that does not":      {service("web", unit.Stopped, 40), true, "foreign [web]"},
 	} {
@@ -46,6 +50,7 @@ func TestAStopIsAPackagesOnlyWhileItsScriptRuns(t *testing.T) {
 		h.ends[c.service.Name] = unit.End{Requested: c.requested, Age: c.service.Left}
 		u.store, u.Root = newStore(t.TempDir()), dpkgRoot(t, "tool:amd64.postinst", "# systemctl stop web\nsystemctl stop 'mail'\nsystemctl reload web\n")
 		u.Ask = func(context.Context, string, ...string) (string, error) { return "", os.ErrNotExist }
+		u.noteStoppers([]restart.Service{{Unit: "pg@main", StoppedBy: []string{"tool"}}})
 		u.scripts.Store(&scriptRuns{timeline: timeline})
 		before := stored{Transaction: pkgmgr.Transaction{Changes: []pkgmgr.Change{{Package: packages.Package{Name: "db"}}, {Package: packages.Package{Name: "tool"}}}}}
 		before.Active = []string{c.service.Name}
@@ -57,6 +62,40 @@ func TestAStopIsAPackagesOnlyWhileItsScriptRuns(t *testing.T) {
 		if err != nil || summary(d) != c.want {
 			t.Errorf("%s: got %q (%v), want %q", name, summary(d), err, c.want)
 		}
+	}
+}
+
+func TestStopCommandsAreReadInTheirUsualForms(t *testing.T) {
+	for script, want := range map[string]bool{
+		"deb-systemd-invoke stop 'mail.service' >/dev/null || true": true,
+		"systemctl stop mail>/dev/null":                             true,
+		"/etc/init.d/mail stop":                                     true,
+		"for s in web mail; do\n systemctl stop $s\ndone":           true,
+		"systemctl stop \\\n mail":                                  true,
+		"for s in mail; do\n echo $s\ndone\nsystemctl stop web":     false,
+		"systemctl restart mail":                                    false,
+	} {
+		database := pkgdb.Database{Root: dpkgRoot(t, "tool.prerm", script), Format: packages.Deb}
+		if got := namesUnit(database.StopWords(t.Context(), []string{"tool"}), "mail.service"); got != want {
+			t.Errorf("%q stops mail: got %t", script, got)
+		}
+	}
+}
+
+func TestANewDirectoryChangesTheStamp(t *testing.T) {
+	u := &Updater{store: newStore(t.TempDir()), Host: Host{Root: dpkgRoot(t, "tool.prerm", "")}}
+	u.Ask = func(context.Context, string, ...string) (string, error) { return "", nil }
+	tx, err := u.store.put(stored{}, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	stamp := func() string { return u.Stamp(t.Context(), converge.InstalledSet{Tx: tx}, []string{"/srv/site"}) }
+	before := stamp()
+	if err := os.MkdirAll(filepath.Join(u.Root, "srv/site"), 0o755); err != nil {
+		t.Fatal(err)
+	}
+	if after := stamp(); before == "" || after == before {
+		t.Errorf("the stamps are %q and %q", before, after)
 	}
 }
 

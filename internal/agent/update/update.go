@@ -98,6 +98,7 @@ type Updater struct {
 	changes, listed atomic.Int64
 	tidy            atomic.Pointer[[]converge.InstalledSet] // see TidyKernels
 	scripts         atomic.Pointer[scriptRuns]
+	stoppers        atomic.Pointer[map[string][]string] // see noteStoppers
 }
 
 // prepared is the last successful Prepare. It holds until the package database changes, so the

@@ -106,17 +106,24 @@ func runsOnUpgrade(script string, command *regexp.Regexp) (words []string) {
 	return words
 }
 
-// StopsUnit reports whether a script of one of some installed packages has a command that stops a unit by its name.
-// Of an RPM package, it reads only the script that runs at the end of a transaction.
-func (d Database) StopsUnit(ctx context.Context, names []string, unit string) bool {
-	isUnit := func(word string) bool { return word == unit || word+".service" == unit }
-	for line := range strings.Lines(d.scriptsOf(ctx, names)) {
-		command, _, _ := strings.Cut(" "+line, " #")
-		if stopCommand().MatchString(command) && slices.ContainsFunc(shellWords(command), isUnit) {
-			return true
+// StopWords returns the words of all commands that stop something in the scripts of some installed packages, and
+// of their loops. Of an RPM package, it reads only the script that runs at the end of a transaction.
+func (d Database) StopWords(ctx context.Context, names []string) (words []string) {
+	loop := ""
+	for line := range strings.Lines(strings.ReplaceAll(d.scriptsOf(ctx, names), "\\\n", " ")) {
+		line, _, _ = strings.Cut(" "+line, " #")
+		command := shellWords(line)
+		if len(command) > 0 && command[0] == "for" {
+			loop = line
+		}
+		if stopCommand().MatchString(line) {
+			words = slices.Concat(words, shellWords(loop), command)
+		}
+		if slices.Contains(command, "done") {
+			loop = ""
 		}
 	}
-	return false
+	return words
 }
 
 // scriptsOf leaves out what it cannot read, because a package may have just been removed.
@@ -142,5 +149,5 @@ func packageOfScript(file string) string {
 }
 
 func shellWords(line string) []string {
-	return strings.FieldsFunc(line, func(c rune) bool { return strings.ContainsRune(" \t\n'\";", c) })
+	return strings.FieldsFunc(line, func(c rune) bool { return strings.ContainsRune(" \t\n'\";>", c) })
 }

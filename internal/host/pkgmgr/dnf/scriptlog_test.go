@@ -38,9 +38,7 @@ func TestTheLogTellsWhoseScriptRuns(t *testing.T) {
 		}
 	}
 	database := pkgdb.Database{Root: h.Root, Format: packages.RPM, Ask: h.Ask}
-	for unit, want := range map[string]bool{"last.service": true, "new.service": false} {
-		if got := database.StopsUnit(t.Context(), []string{"app", "closer"}, unit); got != want {
-			t.Errorf("a closing script stops %s: got %t", unit, got)
-		}
+	if words := database.StopWords(t.Context(), []string{"app", "closer"}); !slices.Contains(words, "last") || slices.Contains(words, "new") {
+		t.Errorf("the closing scripts stop %q", words)
 	}
 }
