@@ -22,7 +22,7 @@ chown 1000 `+hook+"\n"+f.newArchive(f.tool(newApp)).subscribe())
 
 	for command, wantCode := range map[string]int{
 		"timeout 45 afloat-agent update --wait 5s --settle-for 1s": 1,
-		"afloat-agent update --dry-run":                            1,
+		"afloat-agent update --dry-run":                            0,
 		"afloat-agent preflight --hooks":                           1,
 		"dpkg -i /lab/afloat-agent.deb":                            0,
 	} {
@@ -35,6 +35,7 @@ chown 1000 `+hook+"\n"+f.newArchive(f.tool(newApp)).subscribe())
 		t.Logf("%s\n%s", command, out.Stdout)
 	}
 	f.script(h, "[ ! -e /run/hooks ]")
+	f.prints(h, "afloat-agent preflight --hooks --config /missing 2>/dev/null || echo refused", "refused")
 	f.hasPackage(h, "tool", oldApp)
 
 	f.script(h, "chown root "+hook+"; afloat-agent preflight --hooks; afloat-agent update --dry-run")

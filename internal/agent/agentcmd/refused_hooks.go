@@ -3,6 +3,8 @@ package agentcmd
 import (
 	"cmp"
 	"errors"
+	"fmt"
+	"os"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -17,6 +19,9 @@ type hookCheck struct {
 
 // checkHooks fails if the agent refuses a hook that an update needs. The package's upgrade runs it.
 func (c *commands) checkHooks(cmd *cobra.Command) error {
+	if _, err := os.Stat(c.folder.Config); err != nil && cmd.Flags().Changed("config") {
+		return fmt.Errorf("--config: %w", err)
+	}
 	l, err := c.rescue(cmd)
 	if err != nil {
 		return err

@@ -68,8 +68,10 @@ func (c *commands) previewUndo(cmd *cobra.Command, req alone.UndoRequest) error 
 	if err != nil {
 		return err
 	}
-	err = output.Printf(cmd, p, "%s\nDry run: nothing was changed.\n", strings.Join(p.Lines(), "\n"))
-	return cmp.Or(err, refusalOf(executor.NewRunner(host.Options).RefusedUndoHooks()))
+	if refusal := refusalOf(executor.NewRunner(host.Options).RefusedUndoHooks()); refusal != nil {
+		warn(cmd, []string{refusal.Error()})
+	}
+	return output.Printf(cmd, p, "%s\nDry run: nothing was changed.\n", strings.Join(p.Lines(), "\n"))
 }
 
 func (c *commands) unblock() *cobra.Command {

@@ -1,7 +1,6 @@
 package agentcmd
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -52,7 +51,7 @@ selects other updates and allows reboots. An interrupted run is finished by the 
 
 Exit codes:
   0  The selected updates are installed, excluded or blocked earlier, or the host is rebooting
-  1  The run could not do its work, or --dry-run has found a hook that the agent refuses
+  1  The run could not do its work
   2  An update was undone or is missing, or an allowed reboot could not start; the host is healthy
   3  The host is unhealthy or still drained`,
 		Example: `  afloat-agent update --dry-run
@@ -121,7 +120,7 @@ func (c *commands) preview(cmd *cobra.Command, u updateFlags) error {
 	if err != nil {
 		return err
 	}
-	return cmp.Or(output.Printf(cmd, p, "%s", p.Text(time.Now())), refusalOf(p.RefusedHooks))
+	return output.Printf(cmd, p, "%s", p.Text(time.Now()))
 }
 
 func (c *commands) runUpdate(cmd *cobra.Command, u updateFlags) (*alone.Run, error) {

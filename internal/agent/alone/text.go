@@ -209,6 +209,7 @@ func (v *Preview) Text(now time.Time) string {
 	} else {
 		p.list("Would still need a reboot", withoutRepeats(v.RebootFor))
 	}
+	p.list("Would fail before any change, because the agent cannot run these hooks", v.RefusedHooks)
 	p.list("Warnings", v.Warnings)
 	p.line(len(v.Unselected) > 0, unselected(len(v.Unselected)))
 	p.line(!v.Refreshed.IsZero() && now.Sub(v.Refreshed) > time.Hour, "The package lists were refreshed "+humanize.Ago(v.Refreshed, now)+"; --refresh downloads them first.")
