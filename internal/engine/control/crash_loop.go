@@ -19,13 +19,16 @@ import (
 const fallsBeforeUndo = 2
 
 // crashLoop returns the change that a host has to undo after a crash, or nil. Of several suspects it undoes the
-// newest, and the next only if it crashes again.
+// newest, and the next only if it crashes again. That is a guess, so it is left to a host that crashes alone:
+// where others crash too, it would take an innocent fix from them all.
 func (t *turn) crashLoop(seen *inventory.HostStatus, h *state.Host, e state.CrashEvent) *state.CrashLoop {
 	blamed := e.Blamed()
 	undoIsDue := slices.ContainsFunc(blamed, func(id string) bool {
 		return hasRevert(t.State.Rollout(id), seen.ID) || h.In(id).Phase == rollout.Reverting
 	})
-	if e.Outage != "" || undoIsDue {
+	othersCrash := slices.ContainsFunc(blamed, func(id string) bool { return crashedElsewhere(t.State.Rollout(id), seen.ID) })
+	fleetDecides := len(blamed) > 1 && othersCrash
+	if e.Outage != "" || undoIsDue || fleetDecides {
 		return nil
 	}
 	for _, id := range blamed {
@@ -38,6 +41,11 @@ func (t *turn) crashLoop(seen *inventory.HostStatus, h *state.Host, e state.Cras
 		}
 	}
 	return nil
+}
+
+// crashedElsewhere reports whether a crash of another host counts against a rollout.
+func crashedElsewhere(r *rollout.Rollout, id fleet.HostID) bool {
+	return slices.ContainsFunc(r.Crashed[r.Pardoned:], func(c gate.Crash) bool { return c.Host != id })
 }
 
 // revertsByItself reports whether neither the policy nor an operator has ruled out a revert by the gate.
