@@ -37,7 +37,7 @@ func (t *turn) checksFailed(u Update) bool {
 		u.Revived, u.Units = true, fault.KnockedOver
 		u.Stopped = unionOfUnits(u.Stopped, u.Units)
 		return t.advance(u.to(StepRestart), "starting the services that went down during the update")
-	case len(u.Postponed) > 0 && len(u.Search.Retest) == 0:
+	case u.mayLackRestarts():
 		return t.advance(u.catchUp(true), "restarting the other services, in case they are the cause")
 	case u.needsRepair(fault) && slices.Contains(t.o.Abilities, wire.ActionReboot):
 		u.Repaired, u.Units = true, nil
@@ -47,6 +47,12 @@ func (t *turn) checksFailed(u Update) bool {
 		u.Broke = u.withStaying(t.j.Plan, probes.Failed, wire.MaxSymptom)
 	}
 	return t.advance(u.trialFailed(t.j.Plan, reason.PackageUnhealthy, Unhealthy+probes.Failed, fault), Unhealthy+probes.Failed)
+}
+
+// mayLackRestarts reports whether postponed restarts could explain a failure. They cannot in a culprit's second
+// trial, because the same services have just passed without it.
+func (u Update) mayLackRestarts() bool {
+	return len(u.Postponed) > 0 && u.Search != nil && len(u.Search.Retest) == 0
 }
 
 // checksPassed begins the next trial of a search, or ends the update with the installed packages.

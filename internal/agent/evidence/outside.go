@@ -68,19 +68,19 @@ func (e Examination) doubt(u *converge.Update, s Settings) doubt {
 	onlyDependentsFail := len(damage) > 0 && !slices.ContainsFunc(damage, independent)
 	inLongWait := e.elapsed() < dependentsWait*within
 	switch {
-	case onlyDependentsFail && inLongWait:
+	case onlyDependentsFail && inLongWait: // they can start once the stopped service is back
 		return awaitStart
-	case len(e.Stops) == 0, slices.ContainsFunc(damage, ofChange):
+	case len(e.Stops) == 0, slices.ContainsFunc(damage, ofChange): // no stop during the change explains it
 		return noDoubt
 	case e.elapsed() < within:
 		return awaitStart
-	case len(damage) > 0, !u.Active():
+	case len(damage) > 0, !u.Active(): // only the checks of an update get more time
 		return noDoubt
 	case s.Drains && inLongWait:
 		return awaitStart
-	case e.Wrong[0].Code != verdict.PolicyCheck, e.OtherChecksFail():
+	case e.Wrong[0].Code != verdict.PolicyCheck, e.OtherChecksFail(): // a check fails that is not about the stopped service
 		return noDoubt
-	case s.Drains:
+	case s.Drains: // it must not return to rotation
 		return awaitStart
 	}
 	return unverified

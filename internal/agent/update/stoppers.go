@@ -58,7 +58,8 @@ type stopContext struct {
 func (c stopContext) byPackage() bool {
 	ownScriptRan := slices.ContainsFunc(c.owners, func(name string) bool { return slices.Contains(c.running, name) })
 	timeSaysNothing := c.oldProcessExited || slices.Contains(c.running, scriptlog.Unknown)
-	return c.named || ownScriptRan || (c.changed && timeSaysNothing)
+	presumed := c.changed && timeSaysNothing
+	return c.named || ownScriptRan || presumed
 }
 
 // stopContextOf describes a service that went down at a time within the package manager's step.

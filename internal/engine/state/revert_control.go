@@ -103,7 +103,7 @@ func (m *updateMove) dropOverwritten(id fleet.HostID, h *Host, installed []packa
 		r := m.s.rollouts[x.Rollout]
 		whole, queued := r.Undoing[id]
 		whole = whole || r.Phase == rollout.PhaseReverting
-		if r == m.r || !queued && !whole {
+		if reverts := queued || whole; r == m.r || !reverts {
 			continue
 		}
 		if m.rec.Version >= separateUndosVersion && h.FailedUndoIn(r) {

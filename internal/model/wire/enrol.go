@@ -79,7 +79,7 @@ func JoinBytes(tokenID, secret, nkey string) []byte {
 	return []byte(strings.Join([]string{ContextJoin, tokenID, secret, nkey}, "\n"))
 }
 
-// JoinReply is a host's identity. The publisher's key is deliberately not in it (law 5).
+// JoinReply is a host's identity. The publisher's key is deliberately not in it: the server must not choose whose code runs.
 type JoinReply struct {
 	Version int          `json:"v"`
 	Host    fleet.HostID `json:"host"`
