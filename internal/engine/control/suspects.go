@@ -118,15 +118,16 @@ func changesKernel(s *state.State, h *state.Host, p state.Place, report *wire.Re
 		pick = p.Act.Pick
 	}
 	// A kernel that is only installed does not run, and one that another rollout has booted is that rollout's.
-	booted := report.Pending.Kernel == "" && s.Owner(h, state.KernelPart).Since.Before(p.Started)
-	mayRun := booted || p.Phase.Acting()
+	ownsBoot := s.Owner(h, state.KernelPart).Since.Before(p.Started)
 	picked := pick.In(r.AllSets())
 	return slices.ContainsFunc(picked.Install, func(i int) bool {
-		name := picked.Entries[i].Name
-		if packages.BringsKernel(name) {
-			return mayRun
+		entry := picked.Entries[i]
+		if !packages.BringsKernel(entry.Name) {
+			return packages.BringsModule(entry.Name)
 		}
-		return packages.BringsModule(name)
+		// A later kernel may be pending while this one runs.
+		runs := report.Pending.Kernel == "" || packages.KernelIn(entry.Package) == report.Kernel.Release
+		return (ownsBoot && runs) || p.Phase.Acting()
 	})
 }
 
