@@ -53,6 +53,9 @@ type Evidence struct {
 // confirmed reports whether something beyond the first failure speaks against a coincidence.
 func (e Evidence) confirmed() bool { return e.Failures >= 2 || e.Test != "" }
 
+// followsUpdate reports whether the symptom came with this update alone, and went away without it.
+func (e Evidence) followsUpdate() bool { return e.Isolated && e.Cures >= 1 && !e.Persisted }
+
 // rules are tried in order, and the first that applies gives the verdict.
 var rules = []struct {
 	applies func(Evidence) bool
@@ -61,7 +64,7 @@ var rules = []struct {
 	{func(e Evidence) bool { return e.Symptom.Code.Outside() }, NotInvolved},
 	{func(e Evidence) bool { return e.Passed }, NotInvolved},
 	{func(e Evidence) bool { return e.Shared && e.Cures == 0 }, NotInvolved},
-	{func(e Evidence) bool { return e.Isolated && e.confirmed() && e.Cures >= 1 && !e.Persisted }, AtFault},
+	{func(e Evidence) bool { return e.followsUpdate() && e.confirmed() }, AtFault},
 }
 
 // Verdict returns what the evidence says.
