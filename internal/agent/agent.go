@@ -104,7 +104,7 @@ func (o Options) executor(ceiling fleet.Mode) executor.Options {
 		o.Vendors = o.Vendor
 	}
 	if o.Settings != nil {
-		o.RestartRules = o.Settings.Restarts
+		o.RestartRules, o.SkipSignals = o.Settings.Restarts, o.Settings.SkipSignals
 	}
 	o.NoPolicyChecks = o.Settings != nil && !o.Settings.PolicyChecks
 	return executor.Options{Folder: o.Folder, Drivers: o.Drivers, Kernel: o.Kernel, Machine: o.Machine, Crash: o.Crash,

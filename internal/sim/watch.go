@@ -117,8 +117,8 @@ func (h *host) lookAt(s *shard, sets []converge.InstalledSet, now time.Duration)
 			l.Symptoms, l.Failed = append(l.Symptoms, observationOf(f)...), append(l.Failed, f.Service)
 		}
 	}
-	l.FaultOf = func(unit string) converge.Fault {
-		return faults[slices.IndexFunc(faults, func(f converge.Fault) bool { return f.Service == unit })]
+	l.FaultOf = func(s verdict.Symptom) converge.Fault {
+		return faults[slices.IndexFunc(faults, func(f converge.Fault) bool { return f.Service == s.Unit })]
 	}
 	l.Stops = w.RelevantStops(h.foreignStops(0, now), l.Elapsed)
 	if checks := h.j.ChecksOf(sets); len(checks) > 0 && h.checkSupport() == wire.ChecksOn {

@@ -267,6 +267,8 @@ type Probes struct {
 	Symptom verdict.Symptom
 	// Forgiven is set if they have passed although the policy's checks still fail after a revert.
 	Forgiven bool
+	// WarmedUp is set if they have passed after a signal had failed for a while.
+	WarmedUp bool
 }
 
 // Trials are the host's probes around the load of a live patch, in this boot.

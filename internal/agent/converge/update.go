@@ -11,6 +11,7 @@ import (
 	"github.com/afloat-project/afloat/internal/base/reason"
 	"github.com/afloat-project/afloat/internal/model/packages"
 	"github.com/afloat-project/afloat/internal/model/restart"
+	"github.com/afloat-project/afloat/internal/model/signals"
 	"github.com/afloat-project/afloat/internal/model/verdict"
 	"github.com/afloat-project/afloat/internal/model/wire"
 )
@@ -56,6 +57,8 @@ type UpdateStatus struct {
 	Fault Fault
 	// PassedTests are those of Update.OpenTests that passed together with the health checks.
 	PassedTests []Test
+	// Signals are the readings that were taken with the last result of the health checks.
+	Signals signals.Readings
 	// Restarts are the services that the update restarted, with their counts of automatic restarts
 	// when the health checks passed.
 	Restarts map[string]int

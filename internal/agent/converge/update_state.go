@@ -5,6 +5,7 @@ import (
 
 	"github.com/afloat-project/afloat/internal/model/packages"
 	"github.com/afloat-project/afloat/internal/model/restart"
+	"github.com/afloat-project/afloat/internal/model/signals"
 	"github.com/afloat-project/afloat/internal/model/verdict"
 )
 
@@ -112,6 +113,8 @@ type Probation struct {
 	Restarts map[string]int `json:"restarts,omitempty"`
 	// Outside is what someone else had stopped or unmounted when the health checks passed, or when the soak ended.
 	Outside []Trouble `json:"outside,omitempty"`
+	// Seen is what the signals showed when the checks passed.
+	Seen signals.Seen `json:"seen,omitzero"`
 	// Persisted is wire.UpdateResult.Persisted.
 	Persisted bool `json:"persisted,omitempty"`
 	// FailedAfter is how long the host had been back in rotation when it failed.

@@ -47,6 +47,11 @@ func (u Update) withoutSuspects() bool { return u.Undo || u.Search.onlyUnrelated
 // hasShortTrial reports whether the health checks of this trial have less than the usual time.
 func (u Update) hasShortTrial() bool { return u.narrowsDown() && !u.Search.Patient && !u.Search.Last }
 
+// MayHurry reports whether a failing signal may end this trial before its time.
+func (u Update) MayHurry() bool {
+	return u.Search != nil && !u.withoutSuspects() && !u.Search.Patient && !u.Search.Last
+}
+
 // trying begins the next trial of a search.
 func (u Update) trying(s Search, cause string) Update {
 	u.Search, u.Cause = &s, cmp.Or(u.Cause, wire.Line(cause, maxCause))
@@ -226,8 +231,9 @@ func (s Search) mayHaveLackedTime() bool {
 	if s.onlyUnrelated() { // unlike an undo of everything, this trial counts as an installation
 		hadShortTrials = !s.Patient && s.Installations > 2
 	}
+	hurried := !s.Patient && s.Symptom.Code.OfSignal()
 	retested := slices.ContainsFunc(s.Rejected, func(v Verdict) bool { return v.Retested })
-	return hadShortTrials && !retested && !s.Last
+	return (hadShortTrials || hurried) && !retested && !s.Last
 }
 
 // bringsKernel reports whether the combination on trial is to run Of.Kernel.

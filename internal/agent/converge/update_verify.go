@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/afloat-project/afloat/internal/base/reason"
+	"github.com/afloat-project/afloat/internal/model/signals"
 	"github.com/afloat-project/afloat/internal/model/wire"
 )
 
@@ -64,7 +65,9 @@ func (t *turn) checksPassed(u Update) bool {
 	if u.Release != "" { // the reboot has renewed every service
 		u.Services.Left = nil
 	}
-	next, more := u.trialPassed(t.j.Plan, t.now-u.Since > trialTime(status.Patience), status.PassedTests)
+	u.Seen = signals.SeenOf(status.Signals, u.Restarted())
+	slow := t.now-u.Since > trialTime(status.Patience) || t.o.Probes.WarmedUp
+	next, more := u.trialPassed(t.j.Plan, slow, status.PassedTests)
 	if more {
 		return t.advance(next, "the health checks pass with a part of the update")
 	}

@@ -8,9 +8,8 @@
 //
 // Package converge acts on both results, and model/verdict says what they prove about an update.
 //
-// A new kind of evidence needs a verdict.Code, and a comparison of its two looks that returns observations.
-// Add those to Examination.Wrong and Look.Symptoms. The rules here then apply to them: the time limits, the
-// second sighting, and the doubt while someone else has stopped a service.
+// A new way to see that something works is a checker in host/probe, which returns the readings of model/signals.
+// The rules here then apply to it: the time limits, the second sighting, and the doubt while someone else has stopped a service.
 package evidence
 
 import "time"

@@ -42,7 +42,7 @@ func TestTroublesAfterLooks(t *testing.T) {
 		var w Watch
 		for _, l := range c.looks {
 			l.Sets = []converge.InstalledSet{{Nonce: "n"}}
-			l.FaultOf = func(string) converge.Fault { return converge.Fault{} }
+			l.FaultOf = func(verdict.Symptom) converge.Fault { return converge.Fault{} }
 			l.PlanOf = func(converge.InstalledSet) *converge.Plan { return nil }
 			w = w.AfterLook(l, c.settings)
 		}

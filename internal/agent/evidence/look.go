@@ -19,7 +19,7 @@ type Look struct {
 
 	// Certain symptoms count at once. Symptoms count once they last.
 	Certain, Symptoms []verdict.Observation
-	// Checks are the failing checks of the host, and then those of the policies. They count like Symptoms,
+	// Checks are the failing signals, the failing checks of the host, and those of the policies. They count like Symptoms,
 	// unless Stops or Starting may explain them.
 	Checks []verdict.Observation
 	// ChecksLeftOut is set if some checks were not run, because they name a service of Stops.
@@ -38,7 +38,7 @@ type Look struct {
 	Restarted, Failed, Followed []string
 
 	// FaultOf and PlanOf read what is too costly for every look. They are called only for a new trouble.
-	FaultOf func(unit string) converge.Fault
+	FaultOf func(verdict.Symptom) converge.Fault
 	PlanOf  func(converge.InstalledSet) *converge.Plan
 }
 
@@ -152,8 +152,8 @@ func (l Look) newTrouble(symptom verdict.Symptom, found []verdict.Observation) c
 	case symptom.Code.Outside():
 		t.Holds = l.mayHaveQuit(symptom.Unit)
 		t.Unverified = t.Holds
-	case symptom.Unit != "":
-		t.Detail, t.Fault = alike[0].Text, l.FaultOf(symptom.Unit)
+	case symptom.Unit != "", symptom.Code.OfSignal():
+		t.Detail, t.Fault = alike[0].Text, l.FaultOf(symptom)
 		t.Fault.Service, t.Fault.Stopped = "", l.toRenew(symptom.Unit)
 	}
 	t.Fault.Symptom = symptom

@@ -78,7 +78,7 @@ func (e Examination) doubt(u *converge.Update, s Settings) doubt {
 		return noDoubt
 	case s.Drains && inLongWait:
 		return awaitStart
-	case e.Wrong[0].Code != verdict.PolicyCheck, e.OtherChecksFail(): // a check fails that is not about the stopped service
+	case e.Wrong[0].Code == verdict.HostCheck, e.OtherChecksFail(): // a check fails that is not about the stopped service
 		return noDoubt
 	case s.Drains: // it must not return to rotation
 		return awaitStart

@@ -12,7 +12,7 @@ func TestAnUnexplainedFailureExcusesTheChecksUntilItEnds(t *testing.T) {
 	var w Watch
 	look := func(times int, l Look) []converge.Trouble {
 		l.Sets = []converge.InstalledSet{{Nonce: "n"}}
-		l.FaultOf = func(string) converge.Fault { return converge.Fault{Unrelated: []string{"tool"}} }
+		l.FaultOf = func(verdict.Symptom) converge.Fault { return converge.Fault{Unrelated: []string{"tool"}} }
 		l.PlanOf = func(converge.InstalledSet) *converge.Plan {
 			return &converge.Plan{Units: []converge.PlanUnit{{Packages: []packages.Package{{Name: "tool"}}}}}
 		}

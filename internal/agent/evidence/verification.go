@@ -20,7 +20,9 @@ type Examination struct {
 	Final, Lost bool
 	// Starting is set if Wrong is only a service that needs more time.
 	Starting bool
-	// Forgiven is set if the policy's checks fail, and are not in Wrong because of Settings.Forgives.
+	// SignalFails is set if Wrong has a signal that fails, and is not merely waiting for its service.
+	SignalFails bool
+	// Forgiven is set if the policy's checks or signals fail, and are not in Wrong because of Settings.Forgives.
 	Forgiven bool
 	// UnhealthyBefore is set if the host failed in this way before the action.
 	UnhealthyBefore bool
@@ -46,6 +48,9 @@ type Verification struct {
 	// awaited is the CLOCK_BOOTTIME until which they have waited for the end of a foreign stop, of which there were awaitedJobs.
 	awaited     time.Duration
 	awaitedJobs int
+	// signalFails is set while a signal fails, since the CLOCK_BOOTTIME signalSince. signalLasted stays set once that was no moment.
+	signalFails, signalLasted bool
+	signalSince               time.Duration
 }
 
 // Result is the result of the health checks.
@@ -76,9 +81,11 @@ func (s Settings) Forgives(checks converge.ActionChecks, failing time.Duration) 
 // Judge returns the result of the health checks after one more run, and what to remember for the next.
 func (v Verification) Judge(e Examination, j *converge.Journal, s Settings) (r Result, next Verification) {
 	var unverifiedChecks []verdict.Observation
+	v = v.afterSignals(e, s)
 	switch doubt := e.doubt(j.Update, s); {
 	case doubt == awaitStart:
 		v.awaited, v.awaitedJobs = e.Now, len(e.Jobs)
+		v.signalFails, v.signalLasted = false, false
 		r.Lacking = verdict.Describe(e.Wrong) + "; " + slices.Concat(e.Stops, e.Jobs)[0].Observation().Text
 	case doubt == unverified:
 		r.Known, unverifiedChecks = true, e.Wrong
@@ -88,7 +95,7 @@ func (v Verification) Judge(e Examination, j *converge.Journal, s Settings) (r R
 		v.last = verdict.Symptom{}
 		r.Lacking = "waiting to see whether the failure comes back"
 	default:
-		r.Known, r.Forgiven = true, e.Forgiven
+		r.Known, r.Forgiven, r.WarmedUp = true, e.Forgiven, v.signalLasted
 	}
 	r.Outside = e.outside(j.Update, unverifiedChecks)
 	return r, v
@@ -103,7 +110,8 @@ func (v Verification) judgeFailure(e Examination, j *converge.Journal, s Setting
 		v.last, v.lastSince = symptom, e.Now
 	}
 	waited, checked := v.timesOf(e, j, s)
-	hopeless := e.Final || (e.Lost && checked > s.Within/graceShare)
+	staysLost := e.Lost && checked > s.Within/graceShare
+	hopeless := e.Final || staysLost || v.signalCounts(e, j.Update, s)
 	unreachable := symptom.Code == verdict.Unreachable
 	mayReconnect := unreachable && checked < min(s.Within, reconnects)
 	if certain := repeated && hopeless; !certain {

@@ -18,6 +18,7 @@ import (
 	"github.com/afloat-project/afloat/internal/host/compare"
 	"github.com/afloat-project/afloat/internal/host/probe"
 	"github.com/afloat-project/afloat/internal/model/restart"
+	"github.com/afloat-project/afloat/internal/model/signals"
 	"github.com/afloat-project/afloat/internal/model/verdict"
 )
 
@@ -30,6 +31,10 @@ type comparison struct {
 	Orders   []string         `json:"orders"`
 	Boot     string           `json:"boot"`
 	Snapshot compare.Snapshot `json:"snapshot,omitempty"`
+	// Signals are those that worked.
+	Signals signals.Readings `json:"signals,omitempty"`
+	// BrokenSites are those of them that gave server errors when an undo began.
+	BrokenSites []signals.Subject `json:"broken_sites,omitempty"`
 	// Touched are the services that the action is expected to restart.
 	Touched []string `json:"touched,omitempty"`
 	// Crashes is nil if the earlier crashes are unknown.
@@ -69,6 +74,7 @@ func (h *Executor) prepareComparison(ctx context.Context, nonce string, j *conve
 			return nil
 		}
 		kept.Orders, kept.Touched = append(kept.Orders[max(0, len(kept.Orders)-maxOrders):], nonce), slices.Concat(kept.Touched, touched)
+		kept.BrokenSites = h.brokenSites(ctx, j, kept.Signals)
 		return h.storeComparison(kept)
 	}
 	c := h.hands.prepared.comparison
@@ -82,13 +88,18 @@ func (h *Executor) prepareComparison(ctx context.Context, nonce string, j *conve
 		return nil
 	}
 	halted, _ := h.hands.Rotation.Halted() // if they are unknown, they are not compared
+	var reading sync.WaitGroup
+	reading.Go(func() { c.Signals = h.steadySignals(ctx, c, halted) })
 	gone, err := h.hands.checks.Missing(ctx, h.config, c.Snapshot)
+	reading.Wait()
 	if err != nil {
 		return boot.ForNow(err)
 	}
 	c.Snapshot = c.Snapshot.Without(slices.DeleteFunc(gone, func(e compare.Entry) bool { return slices.Contains(halted, e.Unit) }))
 	if lost := h.hands.updating.lost.Load(); lost != nil && j.Desired.Packages.Undo { // the undo has helped only if they come back
 		c.Snapshot = slices.Concat(c.Snapshot.Without(*lost), *lost)
+		failing := h.hands.updating.failingSignals()
+		c.Signals, c.BrokenSites = c.Signals.Updated(failing), h.brokenSites(ctx, j, failing)
 	}
 	c.Touched = slices.Compact(slices.Sorted(slices.Values(slices.Concat(c.Touched, touched, halted))))
 	return h.storeComparison(c)
@@ -107,6 +118,7 @@ func (h *Executor) takeComparison(ctx context.Context, nonce string, j *converge
 	var err error
 	var running sync.WaitGroup
 	running.Go(func() { c.Crashes = h.crashRates(ctx, touched) })
+	running.Go(func() { c.Signals = h.workingSignals(ctx, touched) })
 	if j.Desired.Packages.Set == "" || j.Desired.Packages.Undo { // an installation has waited for these checks to pass
 		running.Go(func() { c.Unhealthy = len(h.hands.checks.Checks(ctx, h.config)) > 0 })
 	}

@@ -14,6 +14,7 @@ import (
 	"github.com/afloat-project/afloat/internal/host/modprobe"
 	"github.com/afloat-project/afloat/internal/model/kernel"
 	"github.com/afloat-project/afloat/internal/model/restart"
+	"github.com/afloat-project/afloat/internal/model/signals"
 	"github.com/afloat-project/afloat/internal/model/wire"
 )
 
@@ -70,6 +71,8 @@ type Drivers struct {
 	RestartRules func() (restart.Rules, error)
 	// NoPolicyChecks is set if the administrator has turned off the checks of policies.
 	NoPolicyChecks bool
+	// SkipSignals are the signals that the administrator has turned off.
+	SkipSignals signals.Skip
 	// Container is set if the host runs in a container, where the kernel's facilities may be missing.
 	Container bool
 }

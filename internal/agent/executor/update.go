@@ -25,18 +25,20 @@ import (
 	"github.com/afloat-project/afloat/internal/model/fleet"
 	"github.com/afloat-project/afloat/internal/model/packages"
 	"github.com/afloat-project/afloat/internal/model/restart"
+	"github.com/afloat-project/afloat/internal/model/signals"
 	"github.com/afloat-project/afloat/internal/model/verdict"
 	"github.com/afloat-project/afloat/internal/model/wire"
 )
 
-// updating is the executor's state of a package update. Only remembered and lost are shared with goroutines.
+// updating is the executor's state of a package update. Only the atomic fields are shared with goroutines.
 type updating struct {
-	step       *updateStep // running or not yet journalled
-	retry      time.Time   // when a step that had to wait may start again
-	leaving    time.Time   // since when a drain in the middle of an update is unfinished
-	remembered atomic.Pointer[time.Time]
-	watch      updateWatch
-	lost       atomic.Pointer[compare.Snapshot] // watchState.Lost
+	step          *updateStep // running or not yet journalled
+	retry         time.Time   // when a step that had to wait may start again
+	leaving       time.Time   // since when a drain in the middle of an update is unfinished
+	remembered    atomic.Pointer[time.Time]
+	watch         updateWatch
+	lost          atomic.Pointer[compare.Snapshot] // watchState.Lost
+	brokenSignals atomic.Pointer[signals.Readings] // watchState.Failing
 	verification
 	foreseen forecast // only the one running Prepare uses it
 	tidied   string   // the nonce of the last update after which old kernels were removed
@@ -47,6 +49,7 @@ type verification struct {
 	round   update.Settling
 	failing *update.Trouble // what they last found wrong with a service, if anything
 	judged  evidence.Verification
+	signals evidence.Signals
 	downs   update.Downs
 	// stops are the foreign stops since the action began, and touched the services that the action restarts.
 	stops []update.Stop
@@ -461,6 +464,8 @@ func (h *Executor) probeFault(ctx context.Context, r evidence.Result) (f converg
 	case p == nil:
 	case u.failing != nil:
 		f = p.ServiceFault(ctx, of, u.failing.Service)
+	case r.Symptom.Code.OfSignal():
+		f = h.signalFault(ctx, of, r.Symptom, u.signals.Last)
 	case d.lasting || len(d.lost)+len(d.crashed) > 0:
 		f = h.faultOf(ctx, of, d)
 	case len(u.round.Restarts) == 1: // the administrator's checks probably test that service

@@ -15,6 +15,7 @@ import (
 	"github.com/afloat-project/afloat/internal/agent/update"
 	"github.com/afloat-project/afloat/internal/base/safefile"
 	"github.com/afloat-project/afloat/internal/host/compare"
+	"github.com/afloat-project/afloat/internal/model/signals"
 )
 
 // troublesFile keeps the troubles of a watch period, so that a restart of the agent does not look like a recovery.
@@ -36,6 +37,8 @@ type watchState struct {
 	Since time.Time `json:"since"`
 	// Lost are the listeners among the troubles.
 	Lost compare.Snapshot `json:"lost,omitempty"`
+	// Failing are the signals among the troubles, as they were read while they worked.
+	Failing signals.Readings `json:"failing,omitempty"`
 
 	// excused have failed while someone else had stopped what they depend on, and have not run since.
 	excused []string
@@ -79,7 +82,7 @@ func (h *Executor) watchUpdate(ctx context.Context) {
 	}
 	if j.Update != nil && !j.Update.Active() && j.Update.Nonce != w.After {
 		next := watchState{Watch: w.Follow(j.Update, h.hands.Packages.PlanOf), Since: time.Now()}
-		next.Lost = next.troubledListeners(w.Lost)
+		next.Lost, next.Failing = next.troubledListeners(w.Lost), next.troubledSignals(w.Failing)
 		h.storeWatch(next)
 	}
 	sets := w.Sets(&j, now, h.watchSettings())
@@ -164,6 +167,7 @@ func (h *Executor) loadWatch() {
 		h.log.Warn("cannot read the symptoms since the last update", "err", err)
 	}
 	h.hands.updating.lost.Store(new(w.Lost))
+	h.hands.updating.brokenSignals.Store(new(w.Failing))
 }
 
 // storeWatch replaces the state, and writes it if the troubles have changed.
@@ -175,6 +179,7 @@ func (h *Executor) storeWatch(s watchState) {
 	}
 	w.watchState = s
 	h.hands.updating.lost.Store(&s.Lost)
+	h.hands.updating.brokenSignals.Store(&s.Failing)
 	if same || h.runner {
 		return
 	}

@@ -147,7 +147,7 @@ func (h *Executor) probe(ctx context.Context) {
 	}
 	u, j := h.hands.updating, &h.Journal.State
 	if h.hands.probing == 0 {
-		h.hands.probing, u.judged = now, evidence.Verification{}
+		h.hands.probing, u.judged, u.signals = now, evidence.Verification{}, evidence.Signals{}
 		u.downs, u.stops, u.jobs = update.Downs{}, nil, nil
 	}
 	if len(u.downs.Ignored()) > 0 {
@@ -167,7 +167,7 @@ func (h *Executor) probe(ctx context.Context) {
 	e.UnhealthyBefore = len(e.Wrong) > 0 && h.unhealthyBefore()
 	h.addOthers(ctx, &e)
 	settings := h.watchSettings()
-	settings.Drains = len(e.Stops) > 0 && h.Drains()
+	settings.Drains = (len(e.Stops) > 0 || e.SignalFails) && h.Drains()
 	var r evidence.Result
 	r, u.judged = u.judged.Judge(e, j, settings)
 	if passed := r.Known && len(e.Wrong) == 0; passed {
@@ -189,7 +189,7 @@ func (h *Executor) noteUpdateResult(ctx context.Context, r evidence.Result) {
 	if r.Failed != "" {
 		h.hands.seen.update.Fault = h.probeFault(ctx, r)
 	}
-	h.hands.seen.update.PassedTests = nil
+	h.hands.seen.update.PassedTests, h.hands.seen.update.Signals = nil, u.signals.Last
 	if r.Known && r.Failed == "" {
 		h.hands.seen.update.PassedTests = h.passedTests(ctx, j.Update)
 	}
@@ -200,7 +200,7 @@ func (h *Executor) noteUpdateResult(ctx context.Context, r evidence.Result) {
 	}
 }
 
-// examine runs the action's own check, the comparison, the host's checks and the policy's, until one of them fails.
+// examine runs the action's own check, the comparison, the signals, the host's checks and the policy's, until one of them fails.
 func (h *Executor) examine(ctx context.Context, now time.Duration) (e evidence.Examination) {
 	h.hands.damage, h.hands.updating.failing = damage{}, nil
 	final, unmet := h.verify(ctx)
@@ -213,10 +213,15 @@ func (h *Executor) examine(ctx context.Context, now time.Duration) (e evidence.E
 	_, acted := evidence.Disrupted(&h.Journal.State)
 	e.Wrong = h.unfit(ctx, acted)
 	e.Final, e.Lost = len(h.hands.damage.crashed) > 0, h.hands.damage.unlikelyToReturn()
+	if len(e.Wrong) == 0 && (acted || h.Journal.State.StillDown()) {
+		e = h.examineSignals(ctx, now)
+	}
+	if len(e.Wrong) == 0 && h.hands.checks != nil { // they may take long, and need the rest
+		e.Wrong = h.hostChecks(ctx)
+	}
 	if len(e.Wrong) == 0 {
-		var failing []string
-		failing, e.Forgiven = h.failingAfterAction(ctx, now-h.hands.probing)
-		e.Wrong = verdict.Observe(verdict.PolicyCheck, "", failing...)
+		failing, forgiven := h.failingAfterAction(ctx, now-h.hands.probing)
+		e.Wrong, e.Forgiven = verdict.Observe(verdict.PolicyCheck, "", failing...), e.Forgiven || forgiven
 	}
 	return e
 }
@@ -244,8 +249,7 @@ func (h *Executor) verify(ctx context.Context) (final bool, err error) {
 	return false, nil
 }
 
-// unfit is what is wrong with the host, the first kind of it. Its owner's checks come last:
-// they may take long, and need the rest.
+// unfit is what is wrong with the host, the first kind of it.
 func (h *Executor) unfit(ctx context.Context, acted bool) []verdict.Observation {
 	if err := h.hands.Rotation.Serve(ctx); err != nil {
 		return failure(err)
@@ -270,7 +274,7 @@ func (h *Executor) unfit(ctx context.Context, acted bool) []verdict.Observation 
 			return h.hands.damage.wrong
 		}
 	}
-	return h.hostChecks(ctx)
+	return nil
 }
 
 // hostChecks returns the administrator's checks that fail. It may run beside Step.

@@ -11,6 +11,7 @@ import (
 	"github.com/afloat-project/afloat/internal/agent/update"
 	"github.com/afloat-project/afloat/internal/host/compare"
 	"github.com/afloat-project/afloat/internal/host/unit"
+	"github.com/afloat-project/afloat/internal/model/signals"
 	"github.com/afloat-project/afloat/internal/model/verdict"
 )
 
@@ -21,9 +22,16 @@ func (h *Executor) watchRound(ctx context.Context, j *converge.Journal, sets []c
 	}
 	p := h.hands.Packages
 	l := evidence.Look{Sets: sets, PlanOf: p.PlanOf}
-	l.FaultOf = func(unit string) converge.Fault {
-		f := p.ServiceFault(ctx, sets[len(sets)-1], unit)
-		f.Unrelated = p.Unrelated(ctx, sets, unit)
+	var gone losses
+	l.FaultOf = func(symptom verdict.Symptom) (f converge.Fault) {
+		if symptom.Code.OfSignal() {
+			f = h.signalFault(ctx, sets[len(sets)-1], symptom, gone.failing)
+		} else {
+			f = p.ServiceFault(ctx, sets[len(sets)-1], symptom.Unit)
+		}
+		if isOfService(symptom) || !symptom.Code.OfSignal() {
+			f.Unrelated = p.Unrelated(ctx, sets, symptom.Unit)
+		}
 		return f
 	}
 	exited, err := p.Exited(ctx, r.exits, time.Now())
@@ -33,12 +41,11 @@ func (h *Executor) watchRound(ctx context.Context, j *converge.Journal, sets []c
 	next := r
 	next.full = r.full || len(r.exits.Fresh) > 0 // only a full look shows whether an exit has another cause
 	l.Partial = !next.full
-	var lost compare.Snapshot
 	if err == nil && next.full {
-		lost, err = h.lookAtHost(ctx, j, &next.watchState, &l)
+		gone, err = h.lookAtHost(ctx, j, &next.watchState, &l)
 	}
 	if errors.Is(err, update.ErrExpired) { // the update can no longer be undone
-		r.Troubles, r.Lost = nil, nil
+		r.Troubles, r.Lost, r.Failing = nil, nil, nil
 	}
 	if err != nil || h.machine.Going(ctx) != "" { // the next round tries again
 		r.Watch = r.Interrupted()
@@ -46,18 +53,25 @@ func (h *Executor) watchRound(ctx context.Context, j *converge.Journal, sets []c
 	}
 	next.Watch = next.AfterLook(l, h.watchSettings())
 	if next.full {
-		next.Lost = next.troubledListeners(lost)
+		next.Lost, next.Failing = next.troubledListeners(gone.entries), next.troubledSignals(gone.worked)
 	}
 	return next
 }
 
+// losses is what a full look has missed.
+type losses struct {
+	entries compare.Snapshot
+	// worked and failing are the readings of the same signals, from before the update and from the look.
+	worked, failing signals.Readings
+}
+
 // lookAtHost completes a full look, and returns what the host has lost.
-func (h *Executor) lookAtHost(ctx context.Context, j *converge.Journal, s *watchState, l *evidence.Look) (compare.Snapshot, error) {
+func (h *Executor) lookAtHost(ctx context.Context, j *converge.Journal, s *watchState, l *evidence.Look) (losses, error) {
 	l.Elapsed = time.Since(s.Since)
 	run := update.Scope{Running: l.Elapsed, Failing: s.exits.Recent()}
 	downs, err := h.hands.Packages.Downs(ctx, s.baselineIn(l.Sets), run)
 	if err != nil {
-		return nil, err
+		return losses{}, err
 	}
 	scope := scope{update: true, inRotation: true, stable: l.Elapsed > h.limits.Proven, lost: s.Lost, crashesSince: time.Now().Add(-min(l.Elapsed, crashWindow))}
 	scope.ignored = s.ignore(downs, run, h.watchInterval())
@@ -89,8 +103,10 @@ func (h *Executor) lookAtHost(ctx context.Context, j *converge.Journal, s *watch
 	checks := j.ChecksOf(l.Sets)
 	beside := h.checksBeside(j, checks, slices.Concat(l.Stops, s.Unexplained()))
 	l.ChecksLeftOut = len(beside) < len(checks)
-	l.Checks = slices.Concat(h.hostChecks(ctx), verdict.Observe(verdict.PolicyCheck, "", h.failingChecks(ctx, beside)...))
-	return d.lost, nil
+	gone := losses{entries: d.lost}
+	gone.worked, gone.failing = h.watchSignals(ctx, j, s, scope.ignored)
+	l.Checks = slices.Concat(gone.failing.Observations(), h.hostChecks(ctx), verdict.Observe(verdict.PolicyCheck, "", h.failingChecks(ctx, beside)...))
+	return gone, nil
 }
 
 // crashWindow is how far back a watch counts crashes, so that they stop counting once they have ended.
@@ -133,6 +149,11 @@ func (s *watchState) troubledListeners(lost compare.Snapshot) compare.Snapshot {
 	return slices.DeleteFunc(slices.Clone(lost), func(e compare.Entry) bool {
 		return e.Kind != compare.Listener || !s.Stands(e.Observation().Symptom)
 	})
+}
+
+// troubledSignals returns the signals that belong to a trouble.
+func (s *watchState) troubledSignals(all signals.Readings) signals.Readings {
+	return all.Where(func(r signals.Reading) bool { return s.Stands(r.Observation().Symptom) })
 }
 
 func restartedOf(j *converge.Journal, sets []converge.InstalledSet) (units []string) {

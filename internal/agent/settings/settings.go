@@ -31,6 +31,7 @@ import (
 	"github.com/afloat-project/afloat/internal/host/drain"
 	"github.com/afloat-project/afloat/internal/model/fleet"
 	"github.com/afloat-project/afloat/internal/model/restart"
+	"github.com/afloat-project/afloat/internal/model/signals"
 	"github.com/afloat-project/afloat/internal/model/standalone"
 	"github.com/afloat-project/afloat/internal/model/wire"
 )
@@ -78,6 +79,7 @@ type Settings struct {
 	Replaceable          bool
 	PinnedKeysOnly       bool
 	PolicyChecks         bool
+	SkipSignals          signals.Skip
 	ServiceLogs          bool
 	Packages             Packages
 	Vendor               Vendor
@@ -126,6 +128,8 @@ func New(state, config *string) *Settings {
 	f.BoolVar(&s.Replaceable, "replaceable", false, "allow rollouts to drain this host and replace it with a new machine")
 	f.BoolVar(&s.PinnedKeysOnly, "pinned-keys-only", false, "disable key rotation: trust only the publisher keys in publishers.d, and not the successors that they have signed")
 	f.BoolVar(&s.PolicyChecks, "policy-checks", true, "run the HTTP, TCP and unit checks of policies; if false, a policy that has checks does not change this host")
+	f.StringSliceVar((*[]string)(&s.SkipSignals), "skip-signals", nil,
+		`turn off the built-in checks and hints for these services or kinds of signal, such as nginx, "php*" or way-in; "*" turns off all`)
 	f.BoolVar(&s.ServiceLogs, "service-logs", true, "send the server the last log lines of a failed service, and what failed hooks, checks and package scripts have printed; if false, they stay on the host")
 	s.Packages.declare(f)
 	s.Vendor.declare(f)
@@ -181,6 +185,9 @@ func (s *Settings) check() error {
 	s.Limits.Retired = s.retiredMB << 20
 	if s.Limits.Proven <= 0 || s.Limits.Stall <= 0 {
 		return errors.New("--proven-after and --stall-after must be greater than 0")
+	}
+	if err := s.SkipSignals.Validate(); err != nil {
+		return fmt.Errorf("invalid skip-signals %w", err)
 	}
 	return cmp.Or(s.Limits.Check(), s.Packages.check(), s.Vendor.check())
 }

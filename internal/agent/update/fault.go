@@ -59,13 +59,19 @@ func (u *Updater) ServiceFault(ctx context.Context, of converge.InstalledSet, se
 var loggedFile = lazy.Regexp(`/(?:usr|lib|lib64)/[\w+@/.-]*\.\w+`)
 
 // packagesIn returns the packages that have the files in a log, the last file first. It opens none of them.
-func (u *Updater) packagesIn(ctx context.Context, log string) (names []string) {
+func (u *Updater) packagesIn(ctx context.Context, log string) []string {
 	const maxPaths = 50
 	paths := loggedFile().FindAllString(log, -1)
 	paths = slices.DeleteFunc(paths[max(0, len(paths)-maxPaths):], func(path string) bool { return strings.Contains(path, "..") })
+	slices.Reverse(paths)
+	return u.PackagesOf(ctx, paths)
+}
+
+// PackagesOf returns the packages that have some files, in the order of the files. It opens none of them.
+func (u *Updater) PackagesOf(ctx context.Context, paths []string) (names []string) {
 	database, _ := u.Database()
 	owners := database.OwnersOfPaths(ctx, paths)
-	for _, path := range slices.Backward(paths) {
+	for _, path := range paths {
 		names = append(names, owners[path]...)
 	}
 	return names

@@ -25,6 +25,10 @@ const (
 	PolicyCheck  Code = "policy-check"  // a check of the policy fails, and nothing else does
 	ScriptFailed Code = "script-failed" // a package's own script fails, or its files cannot be unpacked
 	HookRejected Code = "hook-rejected" // the administrator's hook fails with the new packages
+	AnswerFails  Code = "answer-fails"  // a service listens, but does not complete the opening of its protocol
+	SiteFails    Code = "site-fails"    // a site answers with a server error, which may be that of a service behind it
+	LoginFails   Code = "login-fails"   // sshd, PAM or sudo no longer lets an administrator in
+	WorkloadDown Code = "workload-down" // a container or guest is down or unhealthy
 )
 
 // The symptoms whose cause lies outside the update.
@@ -81,6 +85,10 @@ func (s Symptom) String() string {
 		PolicyCheck:  "a policy's check failed",
 		ScriptFailed: "the installation failed",
 		HookRejected: "a hook failed",
+		AnswerFails:  unit + " stopped answering",
+		SiteFails:    "a site of " + unit + " gave server errors",
+		LoginFails:   "logins were refused",
+		WorkloadDown: "a container or guest went down",
 		UnitStopped:  "someone else stopped " + unit,
 		Unmounted:    "someone else unmounted " + cmp.Or(s.Unit, "a file system"),
 		Unexplained:  unit + " is down or failing, and no update that it uses explains that",
@@ -112,4 +120,9 @@ func Describe(all []Observation) string {
 }
 
 // OfCheck reports whether a check has seen the symptom, which may then be one of a service on another host.
-func (c Code) OfCheck() bool { return c == PolicyCheck || c == HostCheck }
+func (c Code) OfCheck() bool { return c == PolicyCheck || c == HostCheck || c == SiteFails }
+
+// OfSignal reports whether a built-in request has seen the symptom.
+func (c Code) OfSignal() bool {
+	return slices.Contains([]Code{AnswerFails, SiteFails, LoginFails, WorkloadDown}, c)
+}

@@ -1,0 +1,20 @@
+package signals
+
+import "time"
+
+// Query is what the checks know about the host's settings and the change.
+type Query struct {
+	// Config is the agent's configuration directory.
+	Config string
+	Skip   Skip
+	// NoHTTP forbids HTTP requests. A TLS handshake is none.
+	NoHTTP bool
+	// Began is when the change began. It is zero before the change.
+	Began time.Time
+	// Touched are the services that the change restarts, or has restarted.
+	Touched []string
+	// Changed are the binary packages of an update. They are known after it has begun.
+	Changed []string
+	// Rebooted is set if the change has booted the host, and InRotation once the host is back from the change.
+	Rebooted, InRotation bool
+}

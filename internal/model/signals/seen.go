@@ -1,0 +1,41 @@
+package signals
+
+import "slices"
+
+// Seen is what the checks have shown of a change.
+type Seen struct {
+	// Working are the subjects that worked before the change and after it. More counts those that the list has no room for.
+	Working []Subject `json:"working,omitempty" since:"2"`
+	More    int       `json:"more,omitempty" since:"2"`
+	// Unchecked are the restarted services that run, and that no signal has seen to work.
+	Unchecked []string `json:"unchecked,omitempty" since:"2"`
+}
+
+// MaxSeen bounds each list of a Seen.
+const MaxSeen = 32
+
+// SeenOf returns what some readings show. Those of the restarted services come first.
+func SeenOf(after Readings, restarted []string) (s Seen) {
+	// A service that would start has not been seen to work.
+	working := after.In(Works).Where(func(r Reading) bool { return r.Kind != NextStart })
+	ofRestarted := working.Where(func(r Reading) bool { return slices.Contains(restarted, r.Unit) })
+	for _, r := range slices.Concat(ofRestarted, working.Where(func(r Reading) bool { return !ofRestarted.Has(r.Subject) })) {
+		if len(s.Working) == MaxSeen {
+			s.More++
+		} else {
+			s.Working = append(s.Working, r.Subject)
+		}
+	}
+	for _, unit := range restarted {
+		checked := slices.ContainsFunc(ofRestarted, func(r Reading) bool { return r.Unit == unit })
+		if !checked && len(s.Unchecked) < MaxSeen {
+			s.Unchecked = append(s.Unchecked, unit)
+		}
+	}
+	return s
+}
+
+// Equal reports whether two values are the same.
+func (s Seen) Equal(other Seen) bool {
+	return s.More == other.More && slices.Equal(s.Working, other.Working) && slices.Equal(s.Unchecked, other.Unchecked)
+}
