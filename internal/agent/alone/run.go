@@ -15,6 +15,7 @@ import (
 	"github.com/afloat-project/afloat/internal/base/humanize"
 	"github.com/afloat-project/afloat/internal/model/packages"
 	"github.com/afloat-project/afloat/internal/model/restart"
+	"github.com/afloat-project/afloat/internal/model/signals"
 )
 
 // Kind says what started a run.
@@ -81,6 +82,8 @@ type Run struct {
 	// Unselected counts the pending updates that the settings do not select.
 	Unselected int      `json:"unselected,omitempty"`
 	Restarted  []string `json:"restarted,omitempty"`
+	// Seen is what the signals showed when the health checks last passed.
+	Seen signals.Seen `json:"seen,omitzero"`
 	// Downtime has the services that were down. It does not cover a reboot.
 	Downtime []restart.Outage `json:"downtime,omitempty"`
 	// Stale are the services that the run has left with old code. StaleBefore are the others that run old code.

@@ -164,6 +164,8 @@ func (r *Run) Details() string {
 	p.list("Left out", leftOutLines(r.LeftOut))
 	restarted, down := r.serviceLines()
 	p.list("Restarted", restarted)
+	p.list("Seen to work", r.Seen.Lines())
+	p.list("Restarted, and no built-in check knows whether it works", r.Seen.Unchecked)
 	p.list("Down", down)
 	p.list("Still running old code", append(staleLines(withoutRebootReasons(r.Stale, r.RebootFor)), r.StaleBefore...))
 	p.list("Needs a reboot", withoutRepeats(r.RebootFor))
@@ -185,6 +187,7 @@ func (r *Run) NextSteps() string {
 	p.line(blocked || len(r.Skipped) > 0, `To try a blocked version again, run "afloat-agent unblock PACKAGE".`)
 	p.line(len(r.Outside) > 0, `afloat does not start what a job may have stopped. If an update is the cause, run "afloat-agent undo PACKAGE".`)
 	p.line(len(r.oldCode()) > 0, `To renew a service with old code when that suits you, run "systemctl restart SERVICE". Repair a failing configuration first.`)
+	p.line(len(r.Seen.Unchecked) > 0, `To check a service yourself, add a line such as "checks: [http: http://localhost:8080/healthz]" under standalone in agent.yaml.`)
 	if len(r.RebootFor) > 0 && r.NoReboot == "" {
 		p.line(r.CannotReboot == "", `To reboot with health checks, run "afloat-agent update --reboot".`)
 		p.line(r.CannotReboot != "", "Reboot the host yourself. afloat cannot: "+r.CannotReboot)

@@ -203,16 +203,23 @@ func (u Update) bootFailed(p *Plan, code reason.Code, cause string) Update {
 	return u.trying(u.Search.reject(p, v), cause)
 }
 
+// slowness says how a trial has passed. pastTrial is set if the checks took longer than a short trial may.
+// warmedUp is Probes.WarmedUp.
+type slowness struct{ pastTrial, warmedUp bool }
+
 // trialPassed returns the update with its next trial, or false if the installed combination is the result.
-// slow reports whether the checks took longer than a trial may. tests are the harmless tests that have passed.
-func (u Update) trialPassed(p *Plan, slow bool, tests []Test) (Update, bool) {
+// tests are the harmless tests that have passed.
+func (u Update) trialPassed(p *Plan, slow slowness, tests []Test) (Update, bool) {
 	if u.Search == nil {
 		return u, false
 	}
 	s := *u.Search
 	s.Entangled = s.Entangled || u.CaughtUp
-	if slow && u.withoutSuspects() && s.mayHaveLackedTime() {
+	if u.withoutSuspects() && s.mayHaveLackedTime(slow) {
 		s.Patient, s.Rejected, s.Bad = true, nil, Search{}.stage(p)
+		if slow.warmedUp { // not even the first trial had all its time
+			s.Bad = nil
+		}
 	}
 	if disturbed := len(u.Outside) > 0; disturbed {
 		tests = nil
@@ -226,14 +233,15 @@ func (u Update) trialPassed(p *Plan, slow bool, tests []Test) (Update, bool) {
 }
 
 // mayHaveLackedTime reports whether the search has rejected units in short trials only, and can still start again.
-func (s Search) mayHaveLackedTime() bool {
+func (s Search) mayHaveLackedTime(slow slowness) bool {
 	hadShortTrials := !s.Patient && s.Installations > 1
 	if s.onlyUnrelated() { // unlike an undo of everything, this trial counts as an installation
 		hadShortTrials = !s.Patient && s.Installations > 2
 	}
-	hurried := !s.Patient && s.Symptom.Code.OfSignal()
+	needsMore := hadShortTrials && slow.pastTrial
+	hurried := !s.Patient && s.Symptom.Code.OfSignal() && slow.warmedUp
 	retested := slices.ContainsFunc(s.Rejected, func(v Verdict) bool { return v.Retested })
-	return (hadShortTrials || hurried) && !retested && !s.Last
+	return (needsMore || hurried) && !retested && !s.Last
 }
 
 // bringsKernel reports whether the combination on trial is to run Of.Kernel.

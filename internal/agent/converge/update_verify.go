@@ -66,7 +66,7 @@ func (t *turn) checksPassed(u Update) bool {
 		u.Services.Left = nil
 	}
 	u.Seen = signals.SeenOf(status.Signals, u.Restarted())
-	slow := t.now-u.Since > trialTime(status.Patience) || t.o.Probes.WarmedUp
+	slow := slowness{pastTrial: t.now-u.Since > trialTime(status.Patience), warmedUp: t.o.Probes.WarmedUp}
 	next, more := u.trialPassed(t.j.Plan, slow, status.PassedTests)
 	if more {
 		return t.advance(next, "the health checks pass with a part of the update")

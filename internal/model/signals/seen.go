@@ -1,6 +1,10 @@
 package signals
 
-import "slices"
+import (
+	"slices"
+	"strconv"
+	"strings"
+)
 
 // Seen is what the checks have shown of a change.
 type Seen struct {
@@ -33,6 +37,25 @@ func SeenOf(after Readings, restarted []string) (s Seen) {
 		}
 	}
 	return s
+}
+
+// Lines describes what works, with one line for each service.
+func (s Seen) Lines() (lines []string) {
+	var units []string
+	names := map[string][]string{}
+	for _, subject := range s.Working {
+		if names[subject.Unit] == nil {
+			units = append(units, subject.Unit)
+		}
+		names[subject.Unit] = append(names[subject.Unit], subject.Name)
+	}
+	for _, unit := range units {
+		lines = append(lines, strings.TrimPrefix(unit+": ", ": ")+strings.Join(names[unit], ", "))
+	}
+	if s.More > 0 {
+		lines = append(lines, "and "+strconv.Itoa(s.More)+" more")
+	}
+	return lines
 }
 
 // Equal reports whether two values are the same.
