@@ -91,8 +91,10 @@ func (l *loneHost) run(j *jobs) {
 
 func (l *loneHost) held() bool { return false }
 
-func (l *loneHost) blocks() (all []noiseBlock) {
-	l.Helper()
+func (l *loneHost) blocks() []noiseBlock { return l.blocksOn(l.host) }
+
+func (f *fleet) blocksOn(h *lab.Host) (all []noiseBlock) {
+	f.Helper()
 	var status struct {
 		Packages struct {
 			Blocked []struct {
@@ -101,9 +103,9 @@ func (l *loneHost) blocks() (all []noiseBlock) {
 			} `json:"blocked"`
 		} `json:"packages"`
 	}
-	out, err := l.host.Exec(l.Context(), "afloat-agent", "status", "--output=json")
-	l.must(err)
-	l.must(json.Unmarshal([]byte(out.Stdout), &status))
+	out, err := h.Exec(f.Context(), "afloat-agent", "status", "--output=json")
+	f.must(err)
+	f.must(json.Unmarshal([]byte(out.Stdout), &status))
 	for _, b := range status.Packages.Blocked {
 		for _, source := range b.Sources {
 			all = append(all, noiseBlock{b.blockVerdict, source})

@@ -34,21 +34,27 @@ type noiseFleet struct {
 	rollout string // the ID of the latest run
 }
 
-// newServer starts a server without data, joins hosts to it, and waits until they report their updates.
-func (f *fleet) newServer(hosts []*lab.Host) *api.Client {
+// startEmptyServer starts the server under test without data, with further flags.
+func (f *fleet) startEmptyServer(flags ...string) *api.Client {
 	f.Helper()
 	f.must(os.RemoveAll(f.ServerDir()))
-	f.must(f.StartServer(noiseBuild(f.T, "afloat")))
+	f.must(f.StartServer(noiseBuild(f.T, "afloat"), flags...))
 	f.Cleanup(func() {
 		if os.Getenv("AFLOAT_KEEP") == "" || !f.Failed() {
 			f.must(f.KillServer(context.Background()))
 		}
 	})
 	f.answers()
+	return api.NewSocketClient(f.ServerSocket())
+}
+
+// newServer starts a server without data, and joins hosts to it with the suite's timers.
+func (f *fleet) newServer(hosts []*lab.Host) *api.Client {
+	f.Helper()
+	server := f.startEmptyServer()
 	for _, h := range f.Hosts() {
 		f.setServerState(h.Name, "ready") // an earlier run may have left it drained
 	}
-	server := api.NewSocketClient(f.ServerSocket())
 	for _, h := range hosts {
 		token, err := server.CreateToken(f.Context(), api.CreateTokenRequest{Mode: api.ModeAct})
 		f.must(err)
@@ -180,7 +186,9 @@ func (f *noiseFleet) held() bool {
 	return d.State == api.RolloutHeld
 }
 
-func (f *noiseFleet) blocks() (all []noiseBlock) {
+func (f *noiseFleet) blocks() []noiseBlock { return f.serverBlocks() }
+
+func (f *fleet) serverBlocks() (all []noiseBlock) {
 	f.Helper()
 	f.must(json.Unmarshal([]byte(f.local("", noiseBuild(f.T, "afloat"), "unblock", "--output=json")), &all))
 	return all

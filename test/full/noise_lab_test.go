@@ -88,16 +88,16 @@ func (l *noiseLab) noiseScript(name string) string {
 }
 
 // onAll runs a script with arguments on some hosts at once. It must succeed on each.
-func (l *noiseLab) onAll(hosts []*lab.Host, script string, args ...string) {
-	l.Helper()
+func (f *fleet) onAll(hosts []*lab.Host, script string, args ...string) {
+	f.Helper()
 	var all errgroup.Group
 	for _, h := range hosts {
 		all.Go(func() error {
-			_, err := h.Run(l.Context(), slices.Concat([]string{"sh", "-ec", script, "sh"}, args)...)
+			_, err := h.Run(f.Context(), slices.Concat([]string{"sh", "-ec", script, "sh"}, args)...)
 			return err
 		})
 	}
-	l.must(all.Wait())
+	f.must(all.Wait())
 }
 
 // reset gives hosts the installed packages and no history, and offers them the updates.
