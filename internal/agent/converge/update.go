@@ -49,6 +49,8 @@ type UpdateStatus struct {
 	Patience time.Duration
 	// Troubles are the lasting symptoms of the watched updates, and what others have stopped during the current one.
 	Troubles []Trouble
+	// Hints are the current ones, each with the nonce of its order. No step of the host depends on them.
+	Hints []signals.Hint
 	// Undecided is set while the last look has found a symptom that is no trouble yet. The soak waits for the next.
 	Undecided bool
 	// Listing is set while the list of pending updates does not show the last change of packages.
