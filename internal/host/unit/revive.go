@@ -13,7 +13,7 @@ import (
 
 const journald = "systemd-journald.service"
 
-// Revive restarts services, also those that have reached their start limit, and does not wait for that.
+// Revive restarts services, also those that have reached their start limit and closed their sockets, and does not wait for that.
 func (s *Systemd) Revive(ctx context.Context, names []string) error {
 	if i := slices.Index(names, restart.Manager); i >= 0 {
 		names = slices.Delete(slices.Clone(names), i, i+1)
@@ -26,6 +26,7 @@ func (s *Systemd) Revive(ctx context.Context, names []string) error {
 			names = slices.Delete(slices.Clone(names), i, i+1)
 		}
 	}
+	_ = s.ReviveSockets(ctx, names)                                                     // the comparison reports a socket that stays closed
 	_, _ = s.Ask(ctx, "systemctl", append([]string{"reset-failed", "--"}, names...)...) // fails for a unit that is not loaded
 	_, err := s.Ask(ctx, "systemctl", append([]string{"restart", "--no-block", "--"}, names...)...)
 	if Refuses(err) {

@@ -2,6 +2,7 @@ package unit
 
 import (
 	"fmt"
+	"net"
 	"os"
 	"path/filepath"
 	"testing"
@@ -43,6 +44,48 @@ func TestDownAndRevive(t *testing.T) {
 	until(t, down, "failed [], looping []")
 	if all, err := s.Services(t.Context(), "loop.service", "missing.service"); err != nil || len(all) != 1 || all[0].State != Running || all[0].Age > time.Hour || all[0].Restarts != 0 {
 		t.Errorf("got %+v (%v)", all, err)
+	}
+}
+
+func TestReviveOpensASocketThatItsServiceHasFailed(t *testing.T) {
+	for name, startedMeanwhile := range map[string]bool{"the service has failed": false, "a package's script has started it": true} {
+		t.Run(name, func(t *testing.T) {
+			dir := t.TempDir()
+			s := manager(t, map[string]string{
+				"basic.target": "[Unit]\nWants=door.socket\n",
+				"door.socket":  "[Unit]\nDefaultDependencies=no\n[Socket]\nListenStream=" + dir + "/socket\n",
+				"door.service": "[Unit]\nDefaultDependencies=no\nStartLimitIntervalSec=1h\nStartLimitBurst=2\n" +
+					"[Service]\nExecStart=sh -c '[ -e " + dir + "/fixed ] && exec sleep 1000'\n",
+			})
+			states := func() error {
+				all, err := s.Services(t.Context(), "door.service", "door.socket")
+				if len(all) != 2 {
+					return fmt.Errorf("%v (%w)", all, err)
+				}
+				return fmt.Errorf("service %s, socket %s", all[0].State, all[1].State)
+			}
+			until(t, states, "service stopped, socket running")
+			conn, err := net.Dial("unix", dir+"/socket")
+			if err != nil {
+				t.Fatal(err)
+			}
+			defer conn.Close()
+			until(t, states, "service failed, socket failed")
+			if err := os.WriteFile(dir+"/fixed", nil, 0o644); err != nil {
+				t.Fatal(err)
+			}
+			if startedMeanwhile {
+				for _, verb := range []string{"reset-failed", "start"} {
+					if _, err := s.Ask(t.Context(), "systemctl", verb, "door.service"); err != nil {
+						t.Fatal(err)
+					}
+				}
+			}
+			if err := s.Revive(t.Context(), []string{"door.service"}); err != nil {
+				t.Fatal(err)
+			}
+			until(t, states, "service running, socket running")
+		})
 	}
 }
 
