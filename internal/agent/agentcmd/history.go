@@ -110,7 +110,7 @@ func printPackages(row func(name, value string), s *agent.PackageStatus, now tim
 		if !p.Refreshed.IsZero() {
 			row("package lists", "refreshed "+humanize.Ago(p.Refreshed, now))
 		}
-		row("running old code", strings.Join(p.Stale, ", "))
+		row("running old code", strings.Join(slices.Concat(p.Stale, p.StaleWorkloads.Lines()), ", "))
 		row("needs a reboot", strings.Join(p.RebootDue, ", "))
 	}
 	row("schedule", s.Schedule)

@@ -92,6 +92,8 @@ type Preview struct {
 	// Services is what the update would do to the services. Stale are those that run old code already.
 	Services restart.Outcome `json:"services,omitzero"`
 	Stale    []string        `json:"stale,omitempty"`
+	// StaleWorkloads run old code already too.
+	StaleWorkloads StaleWorkloads `json:"stale_workloads,omitzero"`
 	// Stops are the services that their own packages stop for longer than a restart.
 	Stops []string `json:"stops,omitempty"`
 	// RebootDue names what needs a reboot already.
@@ -139,6 +141,7 @@ func (h Host) Preview(ctx context.Context, req Request) (*Preview, error) {
 	p.RebootFor = p.RebootDue
 	p.addPackages(&c, h.Packages.Loader)
 	p.addServices(services, req.then())
+	p.StaleWorkloads = h.staleWorkloads()
 	warn := func(applies bool, text string) {
 		if applies {
 			p.Warnings = append(p.Warnings, text)
@@ -148,6 +151,9 @@ func (h Host) Preview(ctx context.Context, req Request) (*Preview, error) {
 		rules, obstacle := h.feasible(ctx, req.Rules)
 		p.Reboots = rules.Reboot
 		warn(obstacle != "", "the host cannot reboot now: "+obstacle)
+	}
+	if req.Kind == KindUpdate {
+		p.Warnings = append(p.Warnings, h.workloadWarnings(ctx, p, services)...)
 	}
 	for _, x := range p.Install {
 		crossing, crosses := h.Packages.DataStores.Crossing(x.Name, x.From, x.To)

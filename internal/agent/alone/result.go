@@ -69,7 +69,7 @@ func (r *runner) takeServices(u *converge.Update) {
 		r.run.Downtime[i].Lasts = r.run.Downtime[i].Lasts && !slices.Contains(u.Services.Restart, r.run.Downtime[i].Unit)
 	}
 	r.run.Restarted, r.run.Downtime = union(r.run.Restarted, u.Restarted()), restart.AddOutages(r.run.Downtime, u.Downtime...)
-	r.run.Seen = u.Seen
+	r.run.Seen = r.run.Seen.Then(u.Seen)
 	for _, name := range u.Unable {
 		r.fail(Incomplete, name+" could not start new processes, and keeps its old ones: see journalctl -u "+name)
 	}

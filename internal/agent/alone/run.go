@@ -90,6 +90,8 @@ type Run struct {
 	Stale       []restart.Left `json:"stale,omitempty"`
 	StaleBefore []string       `json:"stale_before,omitempty"`
 	Rebooted    bool           `json:"rebooted,omitempty"`
+	// StaleWorkloads is the state at the end of the run.
+	StaleWorkloads StaleWorkloads `json:"stale_workloads,omitzero"`
 	// Kernel is the release that the run has made the default, if any.
 	Kernel string `json:"kernel,omitempty"`
 	// RebootFor names what still needs a reboot.

@@ -293,6 +293,7 @@ func (r *runner) tidy(ctx context.Context) {
 		r.run.NoReboot = ""
 	}
 	r.noteOldCode(pending)
+	r.run.StaleWorkloads = r.staleWorkloads()
 	if r.run.NoReboot != "" {
 		r.fail(Incomplete, "the needed reboot could not start")
 	}

@@ -164,10 +164,13 @@ func (r *Run) Details() string {
 	p.list("Left out", leftOutLines(r.LeftOut))
 	restarted, down := r.serviceLines()
 	p.list("Restarted", restarted)
+	p.list("Stopped by the update, and started again", r.Seen.Workloads.Started)
+	p.list("Ended during a restart, and not started again", r.Seen.Workloads.Ended)
 	p.list("Seen to work", r.Seen.Lines())
 	p.list("Restarted, and no built-in check knows whether it works", r.Seen.Unchecked)
 	p.list("Down", down)
 	p.list("Still running old code", append(staleLines(withoutRebootReasons(r.Stale, r.RebootFor)), r.StaleBefore...))
+	p.list("Running old code of the host until you stop and start them", r.StaleWorkloads.Lines())
 	p.list("Needs a reboot", withoutRepeats(r.RebootFor))
 	p.list("Not resolved by the reboot", r.Lasting)
 	p.list("Went down meanwhile, and was left as it is", r.Outside)
@@ -206,7 +209,7 @@ func (v *Preview) Text(now time.Time) string {
 	p.list("Would restart", v.Services.Restart)
 	p.list("Would stop for longer than a restart, while its own package is installed", v.Stops)
 	p.list("Would keep old code", staleLines(withoutRebootReasons(v.Services.Left, v.RebootFor)))
-	p.list("Already running old code", v.Stale)
+	p.list("Already running old code", slices.Concat(v.Stale, v.StaleWorkloads.Lines()))
 	if v.Reboots {
 		p.list("Would reboot for", withoutRepeats(v.RebootFor))
 	} else {

@@ -61,6 +61,8 @@ type UpdateStatus struct {
 	PassedTests []Test
 	// Signals are the readings that were taken with the last result of the health checks.
 	Signals signals.Readings
+	// Workloads is what those checks have done about stopped containers and guests.
+	Workloads signals.Revived
 	// Restarts are the services that the update restarted, with their counts of automatic restarts
 	// when the health checks passed.
 	Restarts map[string]int

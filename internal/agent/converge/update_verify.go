@@ -14,7 +14,7 @@ import (
 func (t *turn) verifyUpdate(u Update) bool {
 	running, probes := t.o.Kernel.Release, t.o.Probes
 	if probes.Known {
-		u.Restarting = u.measured(t.o.Update)
+		u.Restarting, u.Seen.Workloads = u.measured(t.o.Update), u.Seen.Workloads.Then(t.o.Update.Workloads)
 	}
 	fellBack := u.Release != "" && u.Release != running
 	switch {
@@ -65,7 +65,7 @@ func (t *turn) checksPassed(u Update) bool {
 	if u.Release != "" { // the reboot has renewed every service
 		u.Services.Left = nil
 	}
-	u.Seen = signals.SeenOf(status.Signals, u.Restarted())
+	u.Seen = u.Seen.Then(signals.SeenOf(status.Signals, u.Restarted()))
 	slow := slowness{pastTrial: t.now-u.Since > trialTime(status.Patience), warmedUp: t.o.Probes.WarmedUp}
 	next, more := u.trialPassed(t.j.Plan, slow, status.PassedTests)
 	if more {

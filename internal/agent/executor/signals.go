@@ -29,7 +29,8 @@ func (h *Executor) queryBefore(touched []string) signals.Query {
 func (h *Executor) queryAfter(j *converge.Journal) signals.Query {
 	of, scope := h.scopeOf(j)
 	q := h.queryBefore(scope.Touched)
-	q.Began, q.Rebooted = h.beganAt(j), scope.Rebooted
+	since, _ := evidence.Disrupted(j)
+	q.Began, q.Since, q.Rebooted = h.beganAt(j), h.wallTime(since), scope.Rebooted
 	if of.Tx != "" && h.hands.Packages != nil {
 		q.Changed, _ = h.hands.Packages.Names([]converge.Work{{Of: of}}) // the change has read the same file
 	}

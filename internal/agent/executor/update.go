@@ -50,6 +50,7 @@ type verification struct {
 	failing *update.Trouble // what they last found wrong with a service, if anything
 	judged  evidence.Verification
 	signals evidence.Signals
+	revival revival
 	downs   update.Downs
 	// stops are the foreign stops since the action began, and touched the services that the action restarts.
 	stops []update.Stop

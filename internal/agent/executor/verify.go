@@ -148,8 +148,9 @@ func (h *Executor) probe(ctx context.Context) {
 	u, j := h.hands.updating, &h.Journal.State
 	if h.hands.probing == 0 {
 		h.hands.probing, u.judged, u.signals = now, evidence.Verification{}, evidence.Signals{}
-		u.downs, u.stops, u.jobs = update.Downs{}, nil, nil
+		u.downs, u.stops, u.jobs, u.revival = update.Downs{}, nil, nil, revival{}
 	}
+	h.reviveWorkloads(ctx, now)
 	if len(u.downs.Ignored()) > 0 {
 		h.sortDowns(ctx, now, nil)
 	}
@@ -190,6 +191,7 @@ func (h *Executor) noteUpdateResult(ctx context.Context, r evidence.Result) {
 		h.hands.seen.update.Fault = h.probeFault(ctx, r)
 	}
 	h.hands.seen.update.PassedTests, h.hands.seen.update.Signals = nil, u.signals.Last
+	h.hands.seen.update.Workloads = u.revival.Revived
 	if r.Known && r.Failed == "" {
 		h.hands.seen.update.PassedTests = h.passedTests(ctx, j.Update)
 	}

@@ -36,7 +36,7 @@ type program struct {
 var programs = []program{
 	{name: "systemctl", parsed: []string{"--all --full --kill-who=main --no-block --no-legend --no-pager --now --plain --property=Id --root=/ --signal=KILL --state=active --type=service --value --wait"},
 		listed: "daemon-reexec daemon-reload is-enabled is-system-running kill list-jobs list-units reboot reload reset-failed restart show"},
-	{name: "systemd-run", parsed: []string{"--collect --description=x --property=KillMode=process --quiet --setenv=A=b --unit=x --wait"}},
+	{name: "systemd-run", parsed: []string{"--collect --description=x --property=KillMode=process --quiet --scope --setenv=A=b --unit=x --wait"}},
 	{name: "journalctl", parsed: []string{"--lines=1 --no-hostname --no-pager --output=json --output-fields=MESSAGE --quiet --reverse --since=@1 --unit=x"}},
 	{name: "journalctl", parsed: []string{"--grep=x"}, advisory: true},
 	{name: "loginctl", parsed: []string{"--property=Class"}, listed: "show-session"},
@@ -78,6 +78,9 @@ var programs = []program{
 	{name: "grubby", optional: true, listed: "--args --update-kernel"},
 	{name: "bootctl", optional: true, listed: "set-default set-oneshot", advisory: true},
 	{name: "kexec", optional: true, listed: "--command-line --initrd --kexec-syscall-auto --load --unload", advisory: true},
+	{name: "podman", optional: true, advisory: true, listed: "--no-trunc --quiet --remote", help: []string{"--help", "ps --help"}},
+	{name: "ctr", optional: true, advisory: true, listed: "--address --namespace --quiet", help: []string{"--help", "containers list --help"}},
+	{name: "virsh", optional: true, advisory: true, listed: "--autostart --connect --domain --name --quiet --state", help: []string{"--help", "help domstats", "help list", "help start"}},
 
 	{name: "canonical-livepatch", optional: true, advisory: true, listed: "--format --verbose", help: []string{"status --help"}},
 	{name: "snap", optional: true, advisory: true, listed: "--time", help: []string{"refresh --help"}},

@@ -30,7 +30,9 @@ func (h *Host) checkers(q signals.Query) []checkerOf {
 	if h.Bare {
 		return nil
 	}
-	all := []checkerOf{}
+	all := []checkerOf{
+		{signals.Workloads, h.workloads()},
+	}
 	return slices.DeleteFunc(all, func(c checkerOf) bool { return q.Skip.HasKind(c.kind) })
 }
 

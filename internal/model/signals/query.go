@@ -11,6 +11,8 @@ type Query struct {
 	NoHTTP bool
 	// Began is when the change began. It is zero before the change.
 	Began time.Time
+	// Since is when its last step ended, or when the host came back in rotation.
+	Since time.Time
 	// Touched are the services that the change restarts, or has restarted.
 	Touched []string
 	// Changed are the binary packages of an update. They are known after it has begun.

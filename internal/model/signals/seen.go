@@ -13,6 +13,8 @@ type Seen struct {
 	More    int       `json:"more,omitempty" since:"2"`
 	// Unchecked are the restarted services that run, and that no signal has seen to work.
 	Unchecked []string `json:"unchecked,omitempty" since:"2"`
+	// Workloads covers all trials of the change.
+	Workloads Revived `json:"workloads,omitzero" since:"2"`
 }
 
 // MaxSeen bounds each list of a Seen.
@@ -39,6 +41,12 @@ func SeenOf(after Readings, restarted []string) (s Seen) {
 	return s
 }
 
+// Then returns what a later result shows, with the workloads of both.
+func (s Seen) Then(later Seen) Seen {
+	later.Workloads = s.Workloads.Then(later.Workloads)
+	return later
+}
+
 // Lines describes what works, with one line for each service.
 func (s Seen) Lines() (lines []string) {
 	var units []string
@@ -60,5 +68,6 @@ func (s Seen) Lines() (lines []string) {
 
 // Equal reports whether two values are the same.
 func (s Seen) Equal(other Seen) bool {
-	return s.More == other.More && slices.Equal(s.Working, other.Working) && slices.Equal(s.Unchecked, other.Unchecked)
+	sameLists := slices.Equal(s.Working, other.Working) && slices.Equal(s.Unchecked, other.Unchecked)
+	return sameLists && s.More == other.More && s.Workloads.Equal(other.Workloads)
 }
