@@ -24,9 +24,7 @@ const (
 	servingLimit = 10 * time.Second
 	// maxHolders is how many of a service's oldest processes may own its listeners.
 	maxHolders      = 64
-	maxListenerName = 64      // bytes
-	maxProxyConfig  = 8 << 20 // bytes, of one file
-	maxProxyFiles   = 1000    // in one directory
+	maxListenerName = 64 // bytes
 )
 
 // Serving describes what the host offers on the network. It returns nil for a host without systemd.
@@ -154,42 +152,9 @@ func (h *Host) runsForwarder(processes map[string][]systemd.Process) bool {
 
 // forwarder describes a process for the table. It reads no file that the process of another user names.
 func (h *Host) forwarder(p systemd.Process) software.Running {
-	r := software.Running{Program: p.Program, Args: strings.Fields(strings.Join(p.Arguments(), " ")), Read: h.readTrusted}
+	r := p.Running(h.Root)
 	if int64(p.UID) != int64(os.Geteuid()) {
 		r.Read = func(string) ([]string, bool) { return nil, false }
 	}
 	return r
-}
-
-// readTrusted is software.Running.Read, for files that only root can change.
-func (h *Host) readTrusted(pattern string) (texts []string, ok bool) {
-	const wildcards = "*?["
-	dir, base := filepath.Split(filepath.Join(h.Root, pattern))
-	if strings.ContainsAny(filepath.Dir(pattern), wildcards) {
-		return nil, false
-	}
-	names := []string{base}
-	if strings.ContainsAny(base, wildcards) {
-		listed, err := safefile.Names(dir, maxProxyFiles)
-		if err != nil || len(listed) == maxProxyFiles {
-			return nil, false
-		}
-		names = slices.DeleteFunc(listed, func(name string) bool {
-			matches, err := filepath.Match(base, name)
-			return err == nil && !matches
-		})
-		slices.Sort(names)
-	}
-	for _, name := range names {
-		path := filepath.Join(dir, name)
-		if safefile.Trusted(path) != nil {
-			return nil, false
-		}
-		text, err := safefile.Bytes(path, maxProxyConfig)
-		if err != nil {
-			return nil, false
-		}
-		texts = append(texts, string(text))
-	}
-	return texts, true
 }

@@ -37,8 +37,12 @@ type Running struct {
 	Program string
 	Args    []string
 	// Read returns the texts of a file, or of those in one directory that match a pattern.
-	// It reports false if it cannot read or trust one of them.
+	// It leaves out those that it cannot read or trust, and reports false then.
 	Read func(pattern string) ([]string, bool)
+	// Variable returns a value of its environment.
+	Variable func(name string) string
+	// Sockets are those on which it or its workers listen. Only Answer.Endpoints gets them.
+	Sockets []Socket
 }
 
 func noQuorum(names string) Network  { return Network{Names: names, Quorum: NoQuorum} }
@@ -94,107 +98,78 @@ func (p Running) valuesOf(option string) (values []string) {
 	return values
 }
 
+// nginxConfig returns nginx's configuration.
+func nginxConfig(p Running) directives {
+	file := p.lastValue("-c", "")
+	if file == "" && !p.hasOption("-c") && path.Dir(p.Program) == "/usr/sbin" { // a local build has another default
+		file = "/etc/nginx/nginx.conf"
+	}
+	if !path.IsAbs(file) {
+		return directives{{name: unread}}
+	}
+	return p.load(file, path.Dir(file), syntax{splitNginx, []string{"include"}})
+}
+
 // nginxForwards reports whether nginx has a stream block, or its configuration is unknown.
-func nginxForwards(p Running) bool {
-	file := "/etc/nginx/nginx.conf"
-	named := slices.ContainsFunc(p.Args, func(arg string) bool { return strings.HasPrefix(arg, "-c") })
-	if files := p.valuesOf("-c"); len(files) > 0 {
-		file = files[len(files)-1]
-	} else if named || path.Dir(p.Program) != "/usr/sbin" { // a local build has another default
-		return true
-	}
-	filesLeft := maxIncludes
-	return !path.IsAbs(file) || hasStream(p, file, path.Dir(file), &filesLeft)
-}
+func nginxForwards(p Running) bool { return nginxConfig(p).has("stream", unread) }
 
-// maxIncludes ends a configuration that includes itself.
-const maxIncludes = 256
-
-var nginxWords = sync.OnceValue(func() *regexp.Regexp {
-	return regexp.MustCompile(`(?s)#[^\n]*|"(?:\\.|[^"\\])*"|'(?:\\.|[^'\\])*'|[{};]|(?:\\.|\$\{|[^\s{;])+`)
-})
-
-// hasStream reads the top level of some files of nginx, and of those that it includes.
-func hasStream(p Running, pattern, dir string, filesLeft *int) bool {
-	texts, ok := p.Read(pattern)
-	*filesLeft -= len(texts)
-	if !ok || *filesLeft < 0 {
-		return true
-	}
-	depth, previous := 0, ""
-	for _, word := range nginxWords().FindAllString(strings.Join(texts, "\n"), -1) {
-		if strings.HasPrefix(word, "#") {
-			continue
-		}
-		name := strings.Trim(word, `"'`)
-		if depth == 0 && previous == "include" {
-			if !path.IsAbs(name) {
-				name = path.Join(dir, name)
-			}
-			if hasStream(p, name, dir, filesLeft) {
-				return true
-			}
-		}
-		switch word {
-		case "{":
-			if depth == 0 && previous == "stream" {
-				return true
-			}
-			depth++
-		case "}":
-			depth--
-		}
-		previous = name
-	}
-	return depth != 0 // the text was not understood
-}
-
-// haproxyForwards reports whether HAProxy accepts connections in another mode than HTTP, or its configuration is unknown.
-func haproxyForwards(p Running) bool {
-	files := p.valuesOf("-f")
-	if len(files) == 0 || slices.Contains(p.Args, "--") {
-		return true
+// haproxyConfig returns HAProxy's configuration, or "" if that is unknown.
+func haproxyConfig(p Running) string {
+	if slices.Contains(p.Args, "--") {
+		return ""
 	}
 	var config []string
-	for _, file := range files {
+	for _, file := range p.valuesOf("-f") {
 		texts, ok := p.Read(file)
 		if !ok { // it may be a directory
 			texts, ok = p.Read(path.Join(file, "*.cfg"))
 		}
 		if !ok || !path.IsAbs(file) {
-			return true
+			return ""
 		}
 		config = append(config, texts...)
 	}
-	return len(config) == 0 || acceptsPlainTCP(strings.Join(config, "\n"))
+	return strings.Join(config, "\n")
 }
 
-// acceptsPlainTCP reports whether a frontend or listen section has the mode tcp, which is also HAProxy's default.
-// It does not follow "from", so such a section counts unless it names its own mode.
-func acceptsPlainTCP(config string) bool {
-	section, mode, defaultMode := "", "", ""
-	plain := func() bool { return (section == "frontend" || section == "listen") && mode != "http" }
+// haproxyForwards reports whether HAProxy accepts connections in another mode than HTTP, or its configuration is unknown.
+func haproxyForwards(p Running) bool {
+	config := haproxyConfig(p)
+	return config == "" || slices.ContainsFunc(haproxySections(config), func(s directive) bool { return isFrontend(s) && !speaksHTTP(s) })
+}
+
+// haproxySections returns the proxies. Each has the settings of its defaults before its own.
+// It does not follow "from", so such a section has only its own.
+func haproxySections(config string) (all directives) {
+	var defaults directives
 	for line := range strings.Lines(config) {
-		line, _, _ = strings.Cut(line, "#")
-		words := append(strings.Fields(line), "", "")
-		switch words[0] {
-		case "mode":
-			mode = words[1]
-			if plain() { // a conditional block may name another mode later
-				return true
-			}
-		case "defaults", "frontend", "listen", "backend", "global":
-			if plain() {
-				return true
-			}
-			if section == "defaults" {
-				defaultMode = mode
-			}
-			section, mode = words[0], defaultMode
-			if section == "defaults" || slices.Contains(words, "from") {
-				mode = ""
-			}
+		words := wordsOf(line)
+		if len(words) == 0 {
+			continue
+		}
+		d := directive{name: words[0], args: words[1:]}
+		if slices.Contains([]string{"defaults", "frontend", "listen", "backend", "global", "peers", "ring", "log-forward"}, d.name) {
+			all = append(all, d)
+		} else if len(all) > 0 {
+			all[len(all)-1].block = append(all[len(all)-1].block, d)
 		}
 	}
-	return plain()
+	for i, section := range all {
+		switch {
+		case section.name == "defaults":
+			defaults = section.block
+		case !slices.Contains(section.args, "from"):
+			inherited := defaults.where(func(d directive) bool { return d.name != "mode" || !section.block.has("mode") })
+			all[i].block = slices.Concat(inherited, section.block)
+		}
+	}
+	return all.named("frontend", "listen", "backend")
+}
+
+func isFrontend(section directive) bool { return section.name != "backend" }
+
+// speaksHTTP reports whether a proxy has the mode http, also in each conditional block. HAProxy's default is tcp.
+func speaksHTTP(section directive) bool {
+	modes := section.block.named("mode")
+	return len(modes) > 0 && len(modes.with("http")) == len(modes)
 }

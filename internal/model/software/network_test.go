@@ -58,7 +58,7 @@ func TestForwards(t *testing.T) {
 		"a tunnel":            {"/usr/bin/stunnel4", nil, true},
 	} {
 		args := strings.Fields(tt.command)
-		if got := NetworkOf(path.Base(args[0])).Forwards(Running{args[0], args, tt.files.read}); got != tt.want {
+		if got := NetworkOf(path.Base(args[0])).Forwards(Running{Program: args[0], Args: args, Read: tt.files.read}); got != tt.want {
 			t.Errorf("%s: forwards: %v, want %v", name, got, tt.want)
 		}
 	}

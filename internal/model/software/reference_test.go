@@ -33,7 +33,11 @@ func (p Program) row() string {
 	if known != "" {
 		known += ": `" + strings.ReplaceAll(p.Network.Names, "|", `\|`) + "`"
 	}
-	return fmt.Sprintf("| %s | %s | %s | %s | %s |\n", p.Name, p.Test.Command, cmp.Or(renewal, "restart"), p.Store.Rule, known)
+	answer := p.Answer.Opening
+	if answer != "" {
+		answer += ": `" + strings.ReplaceAll(p.Answer.Names, "|", `\|`) + "`"
+	}
+	return fmt.Sprintf("| %s | %s | %s | %s | %s | %s |\n", p.Name, p.Test.Command, answer, cmp.Or(renewal, "restart"), p.Store.Rule, known)
 }
 
 func TestReference(t *testing.T) {
@@ -45,7 +49,7 @@ func TestReference(t *testing.T) {
 	var want strings.Builder
 	want.WriteString(introduction + tablesBegin)
 	for _, g := range Table() {
-		fmt.Fprintf(&want, "\n## %s\n\n| program | configuration test | new code by | series of its data | on the network |\n|---|---|---|---|---|\n", g.Name)
+		fmt.Fprintf(&want, "\n## %s\n\n| program | configuration test | answer | new code by | series of its data | on the network |\n|---|---|---|---|---|---|\n", g.Name)
 		for _, p := range g.Programs {
 			want.WriteString(p.row())
 		}
@@ -68,6 +72,9 @@ func TestRowsAreComplete(t *testing.T) {
 		}
 		if (p.Network.Forwards != nil) != (p.Network.When != "") {
 			t.Errorf("%s does not say when it forwards", p.Name)
+		}
+		if asked := p.Answer.Endpoints != nil; asked != (p.Answer.Names != "") || asked != (p.Answer.Opening != "") {
+			t.Errorf("%s lacks a part of its answer", p.Name)
 		}
 		for _, name := range p.Executables {
 			if other := OfExecutable(name).Name; other != p.Name {

@@ -1,7 +1,8 @@
 // Package software is the table of what afloat knows about particular programs: how their configuration is
-// tested, how they get new code, whether a restart is safe, whether they hold data, and whether they may be a quorum.
+// tested, how they get new code, whether a restart is safe, whether they hold data, whether they may be a quorum, and
+// what they can be asked on their sockets.
 //
-// A program that is not in the table has no test, is restarted, holds no data, and may be a quorum.
+// A program that is not in the table has no test, is restarted, holds no data, may be a quorum, and gets no request.
 package software
 
 import (
@@ -24,6 +25,7 @@ type Program struct {
 	// Store is set if it holds data that an older version may not read.
 	Store   Store
 	Network Network
+	Answer  Answer
 }
 
 // Group is the programs of one purpose.
