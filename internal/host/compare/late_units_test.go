@@ -64,7 +64,7 @@ func TestListenersOfLaterProcesses(t *testing.T) {
 			t.Fatal(err)
 		}
 		open := sockets{byInode: map[string]socket{"1": {name: fmt.Sprint("tcp:", c.port)}}, low: 32768, high: 60999}
-		got := open.listenersOf(unit.Details{Name: "app.service"}, unit.Members{Main: main, All: []unit.Process{main, child}, Supervised: c.supervised}, uptime)
+		got, _ := open.listenersOf(unit.Details{Name: "app.service"}, unit.Members{Main: main, All: []unit.Process{main, child}, Supervised: c.supervised}, uptime)
 		if slices.ContainsFunc(got, func(e Entry) bool { return e.Supervised && strings.HasPrefix(e.Name, "tcp:") }) != c.counts {
 			t.Errorf("%s: got %v", name, got)
 		}

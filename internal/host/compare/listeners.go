@@ -2,11 +2,11 @@ package compare
 
 import (
 	"bufio"
+	"context"
 	"errors"
 	"fmt"
 	"io/fs"
 	"maps"
-	"os"
 	"path/filepath"
 	"slices"
 	"strconv"
@@ -16,8 +16,10 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/afloat-project/afloat/internal/base/safefile"
+	"github.com/afloat-project/afloat/internal/base/wait"
 	"github.com/afloat-project/afloat/internal/host/procnet"
 	"github.com/afloat-project/afloat/internal/host/unit"
+	"github.com/afloat-project/afloat/internal/model/software"
 )
 
 // socket is a listening socket. Its name is tcp:80, udp:53, tcp:localhost:5432 or unix:/run/app.sock.
@@ -30,6 +32,8 @@ type socket struct {
 // sockets are the listening sockets of the host's own network namespace.
 type sockets struct {
 	byInode map[string]socket
+	// bound has the address of each, also of the Unix sockets that are not compared.
+	bound map[string]Bound
 	// low and high are the range of ports that the kernel assigns.
 	low, high uint16
 	// lacksUnix is set if the Unix sockets are unknown.
@@ -70,7 +74,7 @@ const (
 )
 
 func (h *Host) sockets() (sockets, error) {
-	s := sockets{byInode: map[string]socket{}, low: 32768, high: 60999}
+	s := sockets{byInode: map[string]socket{}, bound: map[string]Bound{}, low: 32768, high: 60999}
 	if text, err := safefile.ReadFile(filepath.Join(h.Root, "proc/sys/net/ipv4/ip_local_port_range")); err == nil {
 		_, _ = fmt.Sscan(string(text), &s.low, &s.high) // the defaults stay
 	}
@@ -105,7 +109,7 @@ func (s sockets) addInternet(protocol string, row []string) (more bool) {
 	} else if !at.Addr().IsUnspecified() {
 		open.address = at.Addr().String()
 	}
-	s.byInode[row[9]] = open
+	s.byInode[row[9]], s.bound[row[9]] = open, Bound{Socket: software.Socket{Network: protocol, Address: at}}
 	return true
 }
 
@@ -129,45 +133,61 @@ func (h *Host) eachRow(table string, visit func(row []string) bool) error {
 // maxDescriptors bounds the search in a process. Listeners are opened early, so they have low numbers.
 const maxDescriptors = 4096
 
-// listeners returns what some services listen on.
-func (h *Host) listeners(units []unit.Details) (all []Entry, err error) {
+// lastingListeners is listeners, after the time that it takes to know whether a wrapper's new child lasts.
+func (h *Host) lastingListeners(ctx context.Context, units []unit.Details) ([]Entry, error) {
+	all, undecided, err := h.listeners(units)
+	if err != nil || undecided == 0 {
+		return all, err
+	}
+	if err := wait.Sleep(ctx, undecided); err != nil {
+		return nil, err
+	}
+	all, _, err = h.listeners(units)
+	return all, err
+}
+
+// listeners returns what some services listen on, and the time after which a further listener would count.
+func (h *Host) listeners(units []unit.Details) (all []Entry, undecided time.Duration, err error) {
 	if len(units) == 0 {
-		return nil, nil
+		return nil, 0, nil
 	}
 	open, err := h.sockets()
 	if err != nil {
-		return nil, err
+		return nil, 0, err
 	}
 	processes, err := unit.Processes(h.Root)
 	var boot unix.Timespec
 	if err := unix.ClockGettime(unix.CLOCK_BOOTTIME, &boot); err != nil {
-		return nil, fmt.Errorf("read clock: %w", err)
+		return nil, 0, fmt.Errorf("read clock: %w", err)
 	}
 	for _, u := range units {
-		all = append(all, open.listenersOf(u, unit.MembersOf(processes[u.Name], u.MainPID), time.Duration(boot.Nano()))...)
+		entries, after := open.listenersOf(u, unit.MembersOf(processes[u.Name], u.MainPID), time.Duration(boot.Nano()))
+		all, undecided = append(all, entries...), max(undecided, after)
 	}
-	return all, err
+	return all, undecided, err
 }
 
 // listenersOf returns what one service listens on. A process that has started later than its service counts
 // only with a fixed port, and only if the service is there to run it: below a known supervisor, or as the
 // long-lived child of a main process that listens on nothing. A server's own children serve a session or a script.
-func (s sockets) listenersOf(u unit.Details, own unit.Members, uptime time.Duration) (all []Entry) {
+func (s sockets) listenersOf(u unit.Details, own unit.Members, uptime time.Duration) (all []Entry, undecided time.Duration) {
 	if len(own.All) == 0 {
-		return nil
+		return nil, 0
 	}
 	held, later := map[string]socket{}, map[string]socket{}
-	s.heldBy(own.Main.Dir, held)
+	s.heldBy(own.Main, held)
 	onlyStarts := len(held) == 0
 	for _, p := range own.All {
 		early := p.Started-own.All[0].Started < unit.Startup
-		lastingChild := p.Parent == own.Main.PID && p.UID == own.Main.UID && uptime-p.Started >= unit.Startup
+		wrapped, age := onlyStarts && p.Parent == own.Main.PID && p.UID == own.Main.UID, uptime-p.Started
 		switch {
 		case p.PID == own.Main.PID:
 		case early && !own.Supervised:
-			s.heldBy(p.Dir, held)
-		case own.Supervised, onlyStarts && lastingChild:
-			s.heldBy(p.Dir, later)
+			s.heldBy(p, held)
+		case own.Supervised, wrapped && age >= unit.Startup:
+			s.heldBy(p, later)
+		case wrapped && s.hasFixedPort(p):
+			undecided = max(undecided, min(unit.Startup-age, unit.Startup))
 		}
 	}
 	for _, name := range slices.Sorted(maps.Keys(held)) {
@@ -178,17 +198,20 @@ func (s sockets) listenersOf(u unit.Details, own unit.Members, uptime time.Durat
 			all = append(all, Entry{Kind: Listener, Name: name, Unit: u.Name, Touched: true, Supervised: true, Address: later[name].address})
 		}
 	}
-	return all
+	return all, undecided
 }
 
-// heldBy adds the listening sockets of the process with a directory in /proc.
-func (s sockets) heldBy(dir string, held map[string]socket) {
-	names, _ := safefile.Names(filepath.Join(dir, "fd"), maxDescriptors) // it may have ended
-	for _, name := range names {
-		target, _ := os.Readlink(filepath.Join(dir, "fd", name))
-		inode, isSocket := strings.CutPrefix(target, "socket:[")
-		found, listens := s.byInode[strings.TrimSuffix(inode, "]")]
-		if earlier, known := held[found.name]; isSocket && listens && (!known || earlier.address != "") {
+func (s sockets) hasFixedPort(p unit.Process) bool {
+	held := map[string]socket{}
+	s.heldBy(p, held)
+	return slices.ContainsFunc(slices.Collect(maps.Keys(held)), func(name string) bool { return !s.replaces(name, name, false) })
+}
+
+// heldBy adds the listening sockets of a process.
+func (s sockets) heldBy(p unit.Process, held map[string]socket) {
+	for inode := range SocketsOf(p) {
+		found, listens := s.byInode[inode]
+		if earlier, known := held[found.name]; listens && (!known || earlier.address != "") {
 			held[found.name] = found
 		}
 	}
@@ -204,7 +227,7 @@ func (h *Host) Reachable() (func([]unit.Process) bool, error) {
 		held := map[string]socket{}
 		for i := 0; i < len(processes) && len(held) == 0 && len(open.byInode) > 0; i++ {
 			if processes[i].Started-processes[0].Started < unit.Startup {
-				open.heldBy(processes[i].Dir, held)
+				open.heldBy(processes[i], held)
 			}
 		}
 		return len(held) > 0

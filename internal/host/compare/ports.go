@@ -1,6 +1,7 @@
 package compare
 
 import (
+	"iter"
 	"maps"
 	"os"
 	"path/filepath"
@@ -8,6 +9,7 @@ import (
 
 	"github.com/afloat-project/afloat/internal/base/safefile"
 	"github.com/afloat-project/afloat/internal/host/unit"
+	"github.com/afloat-project/afloat/internal/model/software"
 )
 
 // Port is a listening TCP or UDP socket.
@@ -34,14 +36,46 @@ func (h *Host) Ports() (Ports, error) {
 
 // Take removes the ports that a process holds, and returns them.
 func (all Ports) Take(p unit.Process) (held []Port) {
-	names, _ := safefile.Names(filepath.Join(p.Dir, "fd"), maxDescriptors) // it may have ended
-	for _, name := range names {
-		target, _ := os.Readlink(filepath.Join(p.Dir, "fd", name))
-		inode, isSocket := strings.CutPrefix(strings.TrimSuffix(target, "]"), "socket:[")
-		if port, listens := all[inode]; isSocket && listens {
+	for inode := range SocketsOf(p) {
+		if port, listens := all[inode]; listens {
 			held = append(held, port)
 			delete(all, inode)
 		}
 	}
 	return held
+}
+
+// Bound is the address of a listening socket.
+type Bound struct {
+	software.Socket
+	// File has the low bits of the inode of a Unix socket's file.
+	File uint32
+}
+
+// Bound returns the listening sockets of the host's own network namespace, by inode.
+func (h *Host) Bound() (map[string]Bound, error) {
+	open, err := h.sockets()
+	return open.bound, err
+}
+
+// SocketsOf yields the inode of each socket of a process, and the link in /proc that leads to it.
+func SocketsOf(p unit.Process) iter.Seq2[string, string] {
+	return func(yield func(inode, link string) bool) {
+		names, _ := safefile.Names(filepath.Join(p.Dir, "fd"), maxDescriptors) // it may have ended
+		for _, name := range names {
+			link := filepath.Join(p.Dir, "fd", name)
+			if inode := SocketAt(link); inode != "" && !yield(inode, link) {
+				return
+			}
+		}
+	}
+}
+
+// SocketAt returns the inode of the socket that a link in /proc leads to, or "".
+func SocketAt(link string) string {
+	target, _ := os.Readlink(link) // it may have been closed
+	if inode, isSocket := strings.CutPrefix(target, "socket:["); isSocket {
+		return strings.TrimSuffix(inode, "]")
+	}
+	return ""
 }

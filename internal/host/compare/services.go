@@ -50,7 +50,7 @@ func (h *Host) services(ctx context.Context) (all []Entry, err error) {
 			all = append(all, Entry{Kind: Service, Name: u.Name, Unit: u.Name, Touched: true, ThisBoot: true})
 		}
 	}
-	listeners, err := h.listeners(units)
+	listeners, err := h.lastingListeners(ctx, units)
 	return append(all, listeners...), err
 }
 
@@ -82,7 +82,7 @@ func (h *Host) missingServices(ctx context.Context, wanted []Entry) (lost []Entr
 	if err != nil {
 		return nil, err
 	}
-	listeners, err := h.listeners(units)
+	listeners, _, err := h.listeners(units)
 	return slices.DeleteFunc(lost, func(e Entry) bool {
 		if e.Kind == Listener {
 			i := slices.IndexFunc(listeners, func(l Entry) bool {

@@ -2,12 +2,18 @@ package compare
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"net"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/afloat-project/afloat/internal/host/unit"
 )
 
 // fakeUnits is a host on which this process is the one of shop.service. Its sockets are real.
@@ -105,5 +111,28 @@ func TestAnOldPortReplacesNoneOnATunedHost(t *testing.T) {
 	}
 	if !tuned.replaces("udp:5311", "udp:20417", true) {
 		t.Error("a port that the kernel has chosen anew counts as lost")
+	}
+}
+
+func TestTheYoungChildOfAWrapper(t *testing.T) {
+	if !inNamespace(t) {
+		return
+	}
+	shell(t, "ip link set lo up")
+	l, err := net.Listen("tcp", ":9000")
+	var boot unix.Timespec
+	if err = errors.Join(err, unix.ClockGettime(unix.CLOCK_BOOTTIME, &boot)); err != nil {
+		t.Fatal(err)
+	}
+	f := newFakeUnits(t)
+	wrapper, child := filepath.Join(f.Root, "proc/7"), filepath.Join(f.Root, "proc/8")
+	started := time.Duration(boot.Nano()) - unit.Startup + 300*time.Millisecond
+	err = errors.Join(os.Rename(wrapper, child), os.Mkdir(wrapper, 0o755), os.Link(child+"/cgroup", wrapper+"/cgroup"),
+		os.WriteFile(child+"/stat", fmt.Appendf(nil, "8 (shop) S 7%s %d", strings.Repeat(" 1", 17), started/(10*time.Millisecond)), 0o644))
+	if err != nil {
+		t.Fatal(err)
+	}
+	if got := f.lostAfter(t, func() { _ = l.Close() }); got != "unit shop.service no longer listens on tcp:9000" {
+		t.Errorf("got %q", got)
 	}
 }

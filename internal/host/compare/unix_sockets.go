@@ -8,6 +8,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/afloat-project/afloat/internal/base/lazy"
+	"github.com/afloat-project/afloat/internal/model/software"
 )
 
 var (
@@ -23,18 +24,22 @@ func (s sockets) addUnix() error {
 		requestSize, statesAt, showAt = 24, 4, 12 // struct unix_diag_req
 		answerSize, inodeAt           = 16, 4     // struct unix_diag_msg
 		listening, showName, nameKind = 1 << 10, 1, 0
+		showFile, fileKind            = 2, 1 // struct unix_diag_vfs
 	)
 	request := make([]byte, requestSize)
 	request[0] = unix.AF_UNIX
 	binary.NativeEndian.PutUint32(request[statesAt:], listening)
-	binary.NativeEndian.PutUint32(request[showAt:], showName)
+	binary.NativeEndian.PutUint32(request[showAt:], showName|showFile)
 	return askKernel(unix.NETLINK_SOCK_DIAG, unix.SOCK_DIAG_BY_FAMILY, request, func(answer []byte) {
 		if len(answer) < answerSize {
 			return
 		}
-		path := unix.ByteSliceToString(message{attributes: answer[answerSize:]}.attribute(nameKind))
+		m, inode := message{attributes: answer[answerSize:]}, fmt.Sprint(binary.NativeEndian.Uint32(answer[inodeAt:]))
+		path := unix.ByteSliceToString(m.attribute(nameKind))
+		if file := m.attribute(fileKind); len(file) >= 4 && strings.HasPrefix(path, "/") {
+			s.bound[inode] = Bound{Socket: software.Socket{Network: "unix", Path: path}, File: binary.NativeEndian.Uint32(file)}
+		}
 		if fixedPath().MatchString(path) && !strings.Contains(path, "tmp") {
-			inode := fmt.Sprint(binary.NativeEndian.Uint32(answer[inodeAt:]))
 			s.byInode[inode] = socket{name: "unix:" + numbers().ReplaceAllString(path, "N")} // it may have a process ID
 		}
 	})
