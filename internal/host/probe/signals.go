@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/afloat-project/afloat/internal/host/answer"
 	"github.com/afloat-project/afloat/internal/model/signals"
 )
 
@@ -31,6 +32,7 @@ func (h *Host) checkers(q signals.Query) []checkerOf {
 		return nil
 	}
 	all := []checkerOf{
+		{signals.Answer, &answer.Checker{Root: h.Root, MayBeLost: excused}},
 		{signals.Workloads, h.workloads()},
 	}
 	return slices.DeleteFunc(all, func(c checkerOf) bool { return q.Skip.HasKind(c.kind) })
