@@ -15,6 +15,7 @@ import (
 	"github.com/afloat-project/afloat/internal/host/unit"
 	"github.com/afloat-project/afloat/internal/model/packages"
 	"github.com/afloat-project/afloat/internal/model/restart"
+	"github.com/afloat-project/afloat/internal/model/signals"
 	"github.com/afloat-project/afloat/internal/model/verdict"
 	"github.com/afloat-project/afloat/internal/model/wire"
 )
@@ -36,7 +37,7 @@ type testedChecks struct {
 
 func (c testedChecks) Services(ctx context.Context, rules restart.Rules, since time.Time) ([]restart.Service, error) {
 	all, err := c.loneChecks.Services(ctx, rules, since)
-	all[1].Programs, all[1].Unprivileged = []string{"/usr/bin/web"}, c.w.unprivileged
+	all[1].Unprivileged = c.w.unprivileged
 	return all, err
 }
 
@@ -49,9 +50,21 @@ func (c testedChecks) ExamineConfiguration(context.Context, string, string) (r c
 	return r
 }
 
-func (c testedChecks) Unresolved(context.Context, string) (lacks []string, err error) {
-	c.p.with(func() { lacks = c.w.unresolved() })
-	return lacks, nil
+func (testedChecks) FindSignals(_ context.Context, q signals.Query) (signals.Readings, error) {
+	if len(q.Installs) == 0 {
+		return nil, nil
+	}
+	return signals.Readings{{Subject: signals.Subject{Kind: signals.NextStart, Unit: "web.service", Name: "/usr/bin/web"}}}, nil
+}
+
+func (c testedChecks) ReadSignals(_ context.Context, _ signals.Query, earlier signals.Readings) signals.Readings {
+	r := earlier[0].With(signals.Works, "")
+	c.p.with(func() {
+		if lacks := c.w.unresolved(); len(lacks) > 0 {
+			r = r.With(signals.Fails, lacks[0])
+		}
+	})
+	return signals.Readings{r}
 }
 
 // testedSystem is the service manager and the package database of a testedWeb.
@@ -110,7 +123,7 @@ func TestAloneSparesTheSecondOutageOnlyWithProof(t *testing.T) {
 		"link test":          {func(w *testedWeb) { w.unresolved = w.lacksSymbolInBadVersion }, 1, "its link test failed only with the update"},
 		"configuration test": {func(w *testedWeb) { w.misconfigured = w.hasBadVersion }, 1, "its configuration test failed only with the update"},
 		"the tests pass":     {func(*testedWeb) {}, 2, again},
-		"a lazy symbol":      {func(w *testedWeb) { w.unresolved = func() []string { return []string{"undefined symbol: unused"} } }, 2, again},
+		"it failed before":   {func(w *testedWeb) { w.unresolved = func() []string { return []string{"undefined symbol: unused"} } }, 2, again},
 	} {
 		t.Run(name, func(t *testing.T) {
 			l := newLoneHost(t, pkg("web", failsToStart))

@@ -168,6 +168,7 @@ func (r *Run) Details() string {
 	p.list("Ended during a restart, and not started again", r.Seen.Workloads.Ended)
 	p.list("Seen to work", r.Seen.Lines())
 	p.list("Restarted, and no built-in check knows whether it works", r.Seen.Unchecked)
+	p.list("Restarted without its configuration test, which gave no result", r.Seen.Untested)
 	p.list("Down", down)
 	p.list("Still running old code", append(staleLines(withoutRebootReasons(r.Stale, r.RebootFor)), r.StaleBefore...))
 	p.list("Running old code of the host until you stop and start them", r.StaleWorkloads.Lines())

@@ -18,8 +18,7 @@ func withoutUnits(units []string, lists ...[]string) []string {
 	return slices.DeleteFunc(slices.Clone(units), func(name string) bool { return slices.Contains(gone, name) })
 }
 
-// restarted ends a StepRestart. An undo leaves out the services whose configuration fails its test.
-// That fault does not depend on the updates, so it clears them.
+// restarted ends a StepRestart.
 func (u Update) restarted(x Outdated) Update {
 	done := withoutUnits(u.Units, x.Misconfigured, x.Untouched, x.Deferred, x.Unable)
 	u.Services.Restart, u.Stopped = unionOfUnits(u.Services.Restart, done), withoutUnits(u.Stopped, done)
@@ -28,15 +27,10 @@ func (u Update) restarted(x Outdated) Update {
 	for _, name := range x.Deferred {
 		u.Services.Left = append(slices.Clip(u.Services.Left), restart.Left{Unit: name, Code: reason.RestartNeedsStopped})
 	}
-	for _, name := range slices.Concat(x.Misconfigured, x.Unable) {
+	for _, name := range x.Unable {
 		u.Services.Left = append(slices.Clip(u.Services.Left), restart.Left{Unit: name, Code: reason.ConfigTestFailed})
 	}
-	if len(x.Misconfigured) > 0 && u.Search != nil {
-		detail := "the configuration of " + strings.Join(x.Misconfigured, ", ") + " fails its test without the updates too"
-		u.Search = new(u.Search.abandon(Verdict{Code: reason.ConfigTestFailed, Detail: detail}))
-		u.Search.Rejected = nil
-	}
-	return u.to(StepVerify)
+	return u.sparingUnstartable(x.Misconfigured).to(StepVerify)
 }
 
 // measured takes over what a result of the health checks says about the restarts so far.

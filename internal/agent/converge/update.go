@@ -85,7 +85,7 @@ type Outdated struct {
 	Down, Stopped, Halted []string
 	// Spared are the exempt services that run. One that failed in an earlier trial is not restarted again.
 	Spared []string
-	// Misconfigured is for the StepRestart of an undo: the services that it has left running, because their configuration test fails.
+	// Misconfigured is for an undo: the services that it leaves running, because they would not start again.
 	Misconfigured []string
 	// Untouched is for a StepRestart: the services that someone else has stopped. Deferred are those that depend on one.
 	Untouched, Deferred []string
@@ -98,9 +98,12 @@ type Outdated struct {
 func Stepped(a Action, o Observed, x Outdated, err error) Record {
 	u, p := a.Update.Update, a.Update.Plan
 	u.Stopped, u.Halted = unionOfUnits(u.Stopped, x.Stopped), unionOfUnits(u.Halted, x.Halted)
+	_, unstartable := errors.AsType[*StartError](err)
 	switch hookErr, ofHook := errors.AsType[*HookError](err); {
 	case ofHook:
 		u = u.hookFailed(p, x, hookErr)
+	case unstartable:
+		u = u.changed(p, x, false, "").trialFailed(p, reason.PackageUnhealthy, err.Error(), o.Update.Fault)
 	case err != nil && u.Step == StepBooting:
 		u = u.fail(err.Error())
 	case err != nil && u.Step == StepChange:
@@ -136,6 +139,7 @@ func (u Update) changed(p *Plan, x Outdated, canReboot bool, running string) Upd
 		x.Restart = nil
 	}
 	u, x = u.sparingUnexplained(x)
+	u, x.Restart = u.sparingUnstartable(x.Misconfigured), withoutUnits(x.Restart, x.Misconfigured)
 	postponed := u.postponed(x.Restart)
 	u.Units, u.Reloaded, u.Postponed = unionOfUnits(u.Units, x.Restart), nil, nil
 	if u.bringsKernel(p) {

@@ -51,7 +51,7 @@ func (u Update) ignores(unit string) bool {
 func (u Update) sparingUnexplained(x Outdated) (Update, Outdated) {
 	for _, o := range u.Unexplained() {
 		u.Units, x.Restart = withoutUnits(u.Units, []string{o.Unit}), withoutUnits(x.Restart, []string{o.Unit})
-		if o.Code == verdict.ConfigFails {
+		if o.Code == verdict.ConfigFails || o.Code == verdict.LinkFails {
 			u.Services.Left = append(slices.Clip(u.Services.Left), restart.Left{Unit: o.Unit, Code: reason.ConfigTestFailed})
 		}
 	}

@@ -118,7 +118,7 @@ func (h *Executor) takeComparison(ctx context.Context, nonce string, j *converge
 	var err error
 	var running sync.WaitGroup
 	running.Go(func() { c.Crashes = h.crashRates(ctx, touched) })
-	running.Go(func() { c.Signals = h.workingSignals(ctx, touched) })
+	running.Go(func() { c.Signals = h.workingSignals(ctx, touched, h.hands.updating.foreseen.installsOf(nonce)) })
 	if j.Desired.Packages.Set == "" || j.Desired.Packages.Undo { // an installation has waited for these checks to pass
 		running.Go(func() { c.Unhealthy = len(h.hands.checks.Checks(ctx, h.config)) > 0 })
 	}

@@ -154,6 +154,9 @@ func newHands(o Options) hands {
 	}
 	h := hands{Drivers: o.Drivers, checks: o.Checks, within: o.VerifyWithin, shields: shields{host: o.Modprobe}, updating: &updating{},
 		prepared: &preparedReboot{}, rebooting: &rebooting{}, startup: newStartup(), afterRevert: &afterRevert{}}
+	if tracker, able := o.Checks.(codeTracker); able {
+		tracker.KeepIn(o.State)
+	}
 	if o.Modules != nil {
 		h.modules = o.Modules(o.Folder)
 	}

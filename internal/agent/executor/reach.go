@@ -13,7 +13,7 @@ import (
 
 // isOfService reports whether a symptom is the failure of one service.
 func isOfService(s verdict.Symptom) bool {
-	codes := []verdict.Code{verdict.UnitFailed, verdict.UnitCrashes, verdict.ListenerLost, verdict.ConfigFails, verdict.AnswerFails}
+	codes := []verdict.Code{verdict.UnitFailed, verdict.UnitCrashes, verdict.ListenerLost, verdict.ConfigFails, verdict.LinkFails, verdict.AnswerFails}
 	return slices.Contains(codes, s.Code) && strings.HasSuffix(s.Unit, ".service")
 }
 

@@ -15,6 +15,7 @@ import (
 	"github.com/afloat-project/afloat/internal/host/drain"
 	"github.com/afloat-project/afloat/internal/model/packages"
 	"github.com/afloat-project/afloat/internal/model/restart"
+	"github.com/afloat-project/afloat/internal/model/signals"
 	"github.com/afloat-project/afloat/internal/model/wire"
 )
 
@@ -97,6 +98,14 @@ func (e configError) Error() string {
 	return strings.Join(parts, "; ")
 }
 
+func (e configError) readings() (all signals.Readings) {
+	for _, f := range e {
+		r := signals.Reading{Subject: signals.Subject{Kind: signals.NextStart, Unit: f.Unit, Name: signals.Configuration}}
+		all = append(all, r.With(signals.Fails, f.Detail))
+	}
+	return all
+}
+
 // testConfigurations returns a configError unless some units would start with their files as they are now.
 func (h *Executor) testConfigurations(ctx context.Context, units []string) error {
 	if h.hands.checks == nil {
@@ -174,7 +183,8 @@ const stopShare = 4
 func (h *Executor) restartAfterUpdate(ctx context.Context, j *converge.Journal) (x converge.Outdated, err error) {
 	u := j.Update
 	services, units := h.hands.Packages.Services, u.Units
-	failed, misconfigured := errors.AsType[configError](h.testConfigurations(ctx, units)) // a test that cannot run has passed before the drain
+	untested := without(units, h.hands.updating.starts.Load().justPassed())
+	failed, misconfigured := errors.AsType[configError](h.testConfigurations(ctx, untested)) // a test that cannot run has passed before the drain
 	if misconfigured && !u.Undo {
 		return x, fmt.Errorf("%s%w", converge.Unhealthy, failed)
 	}
@@ -231,6 +241,16 @@ type forecast struct {
 	// misconfigured are the services that it must not restart, and touched those that it will.
 	misconfigured []converge.Misconfigured
 	touched       []string
+	// installs are the packages of an installation.
+	installs []string
+}
+
+// installsOf returns the packages that the order with a nonce is about to install.
+func (f *forecast) installsOf(nonce string) []string {
+	if f.nonce != nonce {
+		return nil
+	}
+	return f.installs
 }
 
 // exemptMisconfigured returns the services with an exemption for those that would not start again.
@@ -253,6 +273,7 @@ func (h *Executor) touch(f *forecast, a converge.Action, p converge.PreparedUpda
 				changed = append(changed, pkg.Name)
 			}
 		}
+		f.installs = changed
 	}
 	outcome := a.Update.Rules.Forecast(exemptMisconfigured(f.services, f.misconfigured), changed)
 	if a.Update.Order.Then == packages.ThenNothing {

@@ -46,12 +46,13 @@ func (h *Executor) readSignals(ctx context.Context, q signals.Query, earlier sig
 }
 
 // workingSignals returns what works before a change.
-func (h *Executor) workingSignals(ctx context.Context, touched []string) signals.Readings {
+func (h *Executor) workingSignals(ctx context.Context, touched, installs []string) signals.Readings {
 	checks, able := h.hands.checks.(SignalChecks)
 	if !able {
 		return nil
 	}
 	q := h.queryBefore(touched)
+	q.Installs = installs
 	found, err := checks.FindSignals(ctx, q)
 	if err != nil {
 		h.log.Warn("some signals cannot be read, and will not be compared", "err", err)

@@ -39,6 +39,7 @@ type updating struct {
 	watch         updateWatch
 	lost          atomic.Pointer[compare.Snapshot] // watchState.Lost
 	brokenSignals atomic.Pointer[signals.Readings] // watchState.Failing
+	starts        atomic.Pointer[startReadings]
 	verification
 	foreseen forecast // only the one running Prepare uses it
 	tidied   string   // the nonce of the last update after which old kernels were removed
@@ -311,7 +312,7 @@ func (h *Executor) runStep(ctx context.Context, a converge.Action, j *converge.J
 		return x, h.bootOnce(ctx, a, u.Nonce, u.Release, fallback)
 	}
 	for _, w := range u.Work() {
-		err := p.Change(ctx, w, fallback)
+		err := h.change(ctx, w, fallback)
 		// A hook or a lock may fail only once. A search would cost more than a few tries, and an undo has no other way.
 		patient := (w.Undo || !u.Retrying()) && time.Since(h.wallTime(j.Update.Since)) < h.hands.within/hostTroubleShare
 		if _, refused := errors.AsType[*pkgmgr.Refusal](err); pkgmgr.IsOfHost(err) && !refused && patient {
@@ -325,20 +326,22 @@ func (h *Executor) runStep(ctx context.Context, a converge.Action, j *converge.J
 	if x, err = h.outdated(ctx, j, running.Release); err != nil {
 		return x, err
 	}
-	return x, hookErr
+	if hookErr != nil {
+		return x, hookErr
+	}
+	err = h.checkNextStart(ctx, j, &x)
+	return x, err
 }
 
 // stepFault returns the evidence about a step that failed, and the error to report.
 // It adds the services that the step has stopped to x.
 func (h *Executor) stepFault(ctx context.Context, j *converge.Journal, x *converge.Outdated, err error) (converge.Fault, error) {
 	p, u := h.hands.Packages, j.Update
+	if failed, ok := errors.AsType[*converge.StartError](err); ok {
+		return h.startFault(ctx, j, failed.Failing), err
+	}
 	if failed, ok := errors.AsType[configError](err); ok {
-		f := p.ServiceFault(ctx, u.Of, failed[0].Unit)
-		f.Service, f.UnitLog = "", failed[0].Detail // it still runs
-		f.Symptom = verdict.Symptom{Code: verdict.ConfigFails, Unit: failed[0].Unit}
-		f.Unrelated = p.Unrelated(ctx, []converge.InstalledSet{u.Of}, failed[0].Unit)
-		f.Tests, f.Disturbed = h.failedTests(ctx, j, f.Symptom, true), h.foreignStop(ctx, j) != nil
-		return f, err
+		return h.startFault(ctx, j, failed.readings()), err
 	}
 	_, ofHook := errors.AsType[*converge.HookError](err)
 	ofPackageManager := p != nil && u.Step == converge.StepChange && !ofHook

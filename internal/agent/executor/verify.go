@@ -190,7 +190,7 @@ func (h *Executor) noteUpdateResult(ctx context.Context, r evidence.Result) {
 	if r.Failed != "" {
 		h.hands.seen.update.Fault = h.probeFault(ctx, r)
 	}
-	h.hands.seen.update.PassedTests, h.hands.seen.update.Signals = nil, u.signals.Last
+	h.hands.seen.update.PassedTests, h.hands.seen.update.Signals = nil, slices.Concat(u.signals.Last, u.starts.Load().of(j.Update))
 	h.hands.seen.update.Workloads = u.revival.Revived
 	if r.Known && r.Failed == "" {
 		h.hands.seen.update.PassedTests = h.passedTests(ctx, j.Update)

@@ -14,7 +14,7 @@ import (
 
 // usage is what a service was made of before an update.
 type usage struct {
-	// Programs are restart.Service.Programs.
+	// Programs are its executables. Only release 0.3.2 sets them.
 	Programs []string `json:"programs,omitempty"`
 	// Unprivileged is restart.Service.Unprivileged. Only then Owners and Uses are set.
 	Unprivileged bool     `json:"unprivileged,omitempty"`
@@ -26,9 +26,7 @@ func usagesOf(services []restart.Service) map[string]usage {
 	all := map[string]usage{}
 	for _, s := range services {
 		if s.Unprivileged {
-			all[s.Unit] = usage{s.Programs, true, s.Owners, s.Uses}
-		} else if len(s.Programs) > 0 {
-			all[s.Unit] = usage{Programs: s.Programs}
+			all[s.Unit] = usage{Unprivileged: true, Owners: s.Owners, Uses: s.Uses}
 		}
 	}
 	return all
@@ -119,14 +117,4 @@ func usedBy(ctx context.Context, dependencies Dependencies, service string, tran
 		isModule := language != "" && slices.Contains(languages, language)
 		return isModule || slices.Contains(needed, name) || slices.Contains(shared, name)
 	}, true
-}
-
-// maxPrograms bounds the link tests of one service, while the host is drained.
-const maxPrograms = 4
-
-// Programs returns the executables that a service ran before an update.
-func (u *Updater) Programs(of converge.InstalledSet, service string) []string {
-	t, _ := u.store.get(of.Tx) // without it, there is no link test
-	programs := t.Usages[service].Programs
-	return programs[:min(len(programs), maxPrograms)]
 }

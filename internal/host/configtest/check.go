@@ -28,6 +28,8 @@ type check struct {
 	maxFiles uint64 // nginx may need as many open files as the service has
 	// hook is set for an administrator's test.
 	hook bool
+	// private is set if its variables may be secret. partial is set if it lacks the rights to get to its end.
+	private, partial bool
 }
 
 const (
@@ -52,7 +54,7 @@ func (c check) run(ctx context.Context, run boot.Runner) (Result, error) {
 	}
 	complaint := c.Complaint(result.Status, result.Output)
 	if complaint == "" || !c.confirmed(ctx, run, job, result.Output) {
-		return Result{Passed: result.Status == 0}, nil
+		return Result{Passed: result.Status == 0 || c.partial && result.Status != transient.NotFinished}, nil
 	}
 	return Result{Failure: oneLine(cmp.Or(c.Label, strings.Join(c.Argv, " ")), maxCommand) + ": " + servicelog.Quote(ctx, c.unit, oneLine(complaint, maxComplaint))}, nil
 }

@@ -54,7 +54,8 @@ type Failure struct {
 // An administrator's test that is not a valid hook is a failure. The error wraps boot.ErrForNow, and
 // is for a test that could not be run or a hook that did not end in time. The other units' failures come with it.
 func (t *Tester) Test(ctx context.Context, units []string) (failed []Failure, err error) {
-	checks, failed, err := t.checksOf(ctx, units, false)
+	p, err := t.planFor(ctx, units, nil)
+	checks, failed := p.checks, p.invalid
 	results, errs := t.runAll(ctx, checks)
 	for i, r := range results {
 		if r.Failure != "" {
@@ -66,16 +67,23 @@ func (t *Tester) Test(ctx context.Context, units []string) (failed []Failure, er
 	return failed, boot.ForNow(cmp.Or(err, cmp.Or(errs...)))
 }
 
-// checksOf returns the tests of some units, and the units whose test is no valid hook. alsoDown includes the
-// built-in tests of services that do not run.
-func (t *Tester) checksOf(ctx context.Context, units []string, alsoDown bool) (checks []check, failed []Failure, err error) {
+// plan is what there is to test of some units.
+type plan struct {
+	checks []check
+	// invalid are the units whose test is no valid hook. known are those whose program has a built-in test, even if that cannot run.
+	invalid []Failure
+	known   []string
+}
+
+// planFor returns the tests of some units. A service that does not run has a built-in test only if it is in evenIfDown.
+func (t *Tester) planFor(ctx context.Context, units, evenIfDown []string) (p plan, err error) {
 	var others []string
 	useHook := func(unit, path string) {
 		if err := hook.Check(path); err != nil {
-			failed = append(failed, Failure{unit, err.Error()})
+			p.invalid = append(p.invalid, Failure{unit, err.Error()})
 			return
 		}
-		checks = append(checks, check{Check: software.Check{Argv: []string{path}, Env: []string{"AFLOAT_UNIT=" + unit}, Complaint: hookComplaint}, unit: unit, hook: true})
+		p.checks = append(p.checks, check{Check: software.Check{Argv: []string{path}, Env: []string{"AFLOAT_UNIT=" + unit}, Complaint: hookComplaint}, unit: unit, hook: true})
 	}
 	for _, unit := range slices.Compact(slices.Sorted(slices.Values(units))) {
 		if path := t.hookOf(unit); path != "" {
@@ -86,15 +94,15 @@ func (t *Tester) checksOf(ctx context.Context, units []string, alsoDown bool) (c
 	}
 	services, err := t.show(ctx, others)
 	for _, s := range services {
-		s.alsoDown = alsoDown
+		s.alsoDown = slices.Contains(evenIfDown, s.unit)
 		path := ""
 		for alias := range strings.FieldsSeq(s.get("Names")) {
 			path = cmp.Or(path, t.hookOf(alias))
 		}
 		if path != "" {
 			useHook(s.unit, path)
-		} else {
-			checks = append(checks, s.checks()...)
+		} else if s.hasKnownProgram() {
+			p.checks, p.known = append(p.checks, s.checks()...), append(p.known, s.unit)
 		}
 		// The test of a whole, such as postgresql.service, adds to those of its parts.
 		for whole := range strings.FieldsSeq(s.get("PartOf")) {
@@ -103,7 +111,7 @@ func (t *Tester) checksOf(ctx context.Context, units []string, alsoDown bool) (c
 			}
 		}
 	}
-	return checks, failed, err
+	return p, err
 }
 
 // hookOf returns the path of the administrator's test for a unit or for its template, or "".

@@ -1,6 +1,7 @@
 package configtest
 
 import (
+	"cmp"
 	"context"
 	"slices"
 
@@ -20,18 +21,48 @@ type Result struct {
 var outsideCause = lazy.Regexp(`(?i)/run/|/var/log/|resol[uv]|host not found|unknown host|not known|getaddrinfo|connect|bind\b|address|unreachable|` +
 	`timed out|temporar|no space|quota|read-only|memory|too many open|permission denied|expired`)
 
-// Examine tests one unit. Unlike Test, it tells a pass from a test that is missing or has no result, and also
-// tests a service that is down. The caller must be about to start that service, or have done so.
-func (t *Tester) Examine(ctx context.Context, unit string) Result {
-	checks, invalid, err := t.checksOf(ctx, []string{unit}, true)
-	if err != nil || len(invalid) > 0 || len(checks) == 0 {
-		return Result{}
+// Testable returns those of some units that have a test, and for each whether it is the administrator's.
+func (t *Tester) Testable(ctx context.Context, units []string) (map[string]bool, error) {
+	p, err := t.planFor(ctx, units, nil)
+	byHook := map[string]bool{}
+	for _, unit := range p.known {
+		byHook[unit] = false
 	}
-	results, _ := t.runAll(ctx, checks) // a test that could not run has the zero result
-	for _, r := range results {
-		if r.Failure != "" && !outsideCause().MatchString(r.Failure) {
-			return r
+	for _, c := range p.checks {
+		byHook[c.unit] = byHook[c.unit] || c.hook
+	}
+	return byHook, err
+}
+
+// Examine tests some units. Unlike Test, it tells a pass from a test that is missing or has no result.
+// due are those among them that the caller is about to start, or has started. They are tested even if they are down,
+// and only their tests run as root.
+func (t *Tester) Examine(ctx context.Context, units, due []string) map[string]Result {
+	p, err := t.planFor(ctx, units, due)
+	if err != nil {
+		return nil
+	}
+	var checks []check
+	for _, c := range p.checks {
+		if slices.Contains(due, c.unit) {
+			checks = append(checks, c)
+		} else if c.user != nil || !c.private {
+			checks = append(checks, c.demote())
 		}
 	}
-	return Result{Passed: !slices.ContainsFunc(results, func(r Result) bool { return !r.Passed })}
+	results, _ := t.runAll(ctx, checks) // a test that could not run has the zero result
+	byUnit := map[string]Result{}
+	for i, r := range results {
+		if outsideCause().MatchString(r.Failure) {
+			r = Result{}
+		}
+		if earlier, several := byUnit[checks[i].unit]; several {
+			r = Result{Passed: r.Passed && earlier.Passed, Failure: cmp.Or(earlier.Failure, r.Failure)}
+		}
+		byUnit[checks[i].unit] = r
+	}
+	for _, f := range p.invalid {
+		delete(byUnit, f.Unit)
+	}
+	return byUnit
 }

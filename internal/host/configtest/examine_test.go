@@ -1,6 +1,8 @@
 package configtest
 
 import (
+	"context"
+	"errors"
 	"os"
 	"path/filepath"
 	"strings"
@@ -16,6 +18,7 @@ func TestExamineTellsAPassFromNoResult(t *testing.T) {
 	program := filepath.Join(t.TempDir(), "nginx")
 	running := describe(program)
 	down := strings.Replace(running, "=active", "=failed", 1)
+	units := []string{"a.service"}
 	const complains = "echo unknown directive; exit 1"
 	for name, c := range map[string]struct {
 		unit, script  string
@@ -36,9 +39,59 @@ func TestExamineTellsAPassFromNoResult(t *testing.T) {
 		"there is no test":              {describe("/bin/true"), "exit 0", false, false},
 	} {
 		write(t, program, "#!/bin/sh\n"+c.script, 0o755)
-		got := (&Tester{Ask: answer(c.unit), Run: boot.Here}).Examine(t.Context(), "a.service")
+		got := (&Tester{Ask: answer(c.unit), Run: boot.Here}).Examine(t.Context(), units, units)["a.service"]
 		if got.Passed != c.passed || (got.Failure != "") != c.fails {
 			t.Errorf("%s: got %+v", name, got)
+		}
+	}
+}
+
+func TestOnlyADueStartIsTestedAsRoot(t *testing.T) {
+	if os.Geteuid() != 0 || testing.Short() {
+		t.Skip("needs root")
+	}
+	dir := t.TempDir()
+	program, secrets := filepath.Join(dir, "nginx"), filepath.Join(dir, "secrets")
+	if err := errors.Join(os.Chmod(dir, 0o755), os.Chmod(filepath.Dir(dir), 0o755)); err != nil {
+		t.Fatal(err)
+	}
+	write(t, secrets, "KEY=1\n", 0o600)
+	units := []string{"a.service"}
+	tester := &Tester{Dir: dir, Ask: answer(describe(program)), Run: boot.Here}
+	examine := func(path, script string, due ...string) Result {
+		write(t, path, "#!/bin/sh\n"+script, 0o755)
+		return tester.Examine(t.Context(), units, due)["a.service"]
+	}
+	const namesUser = "echo user $(id -u) in /etc/nginx.conf:3; exit 1"
+	for _, path := range []string{filepath.Join(dir, Hooks, "a"), program} {
+		if due, other := examine(path, namesUser, units...), examine(path, namesUser); !strings.Contains(due.Failure, "user 0 ") || !strings.Contains(other.Failure, "user 65534 ") {
+			t.Errorf("%s: got %+v if it is due, and otherwise %+v", path, due, other)
+		}
+		tester.Dir = ""
+	}
+	for _, complaint := range []string{"no hostkeys available", "cannot load key: Permission denied in /etc/nginx.conf:3"} {
+		if got := examine(program, "echo '"+complaint+"'; exit 1"); !got.Passed {
+			t.Errorf("%s: got %+v", complaint, got)
+		}
+	}
+	tester.Root = dir
+	tester.Ask = answer(describe("/nginx", "EnvironmentFiles=/secrets (ignore_errors=no)"))
+	tester.Run = func(context.Context, string, ...string) (string, error) {
+		t.Error("nobody has got the variables of a private file")
+		return "", nil
+	}
+	examine(program, namesUser)
+}
+
+func TestUnprintableSettingsAreReadFromTheUnit(t *testing.T) {
+	const shown = "BindPaths=[unprintable]\nBindReadOnlyPaths=[unprintable]\nTemporaryFileSystem=[unprintable]\nFragmentPath=/a.service\nDropInPaths=/a.conf"
+	for dropIn, tests := range map[string]int{"# BindPaths=/srv": 1, "BindReadOnlyPaths = /srv": 0, "TemporaryFileSystem=/var": 0, "ExecStart=-+/usr/sbin/nginx": 0} {
+		root := t.TempDir()
+		write(t, filepath.Join(root, "a.service"), "[Service]\nExecStart=/usr/sbin/nginx\n", 0o644)
+		write(t, filepath.Join(root, "a.conf"), "[Service]\n"+dropIn, 0o644)
+		p, err := (&Tester{Root: root, Ask: answer(describe("/usr/sbin/nginx", shown))}).planFor(t.Context(), []string{"a.service"}, nil)
+		if err != nil || len(p.checks) != tests || len(p.known) != 1 {
+			t.Errorf("%s: got %+v, %v", dropIn, p, err)
 		}
 	}
 }

@@ -35,7 +35,7 @@ var isolation = []string{"RootDirectory", "RootImage", "BindPaths", "BindReadOnl
 var confinement = []string{"NoNewPrivileges", "ProtectSystem", "ProtectHome", "ReadOnlyPaths", "InaccessiblePaths", "SystemCallFilter",
 	"RestrictAddressFamilies", "IPAddressDeny"}
 
-var properties = slices.Concat([]string{"Names", "PartOf", "ActiveState", "Type", "MainPID", "ExecStart", "ExecStartEx", "ExecStartPre", "Environment", "EnvironmentFiles",
+var properties = slices.Concat([]string{"Names", "PartOf", "FragmentPath", "DropInPaths", "ActiveState", "Type", "MainPID", "ExecStart", "ExecStartEx", "ExecStartPre", "Environment", "EnvironmentFiles",
 	"User", "Group", "SupplementaryGroups", "AmbientCapabilities", "WorkingDirectory", "LimitNOFILESoft",
 	"RuntimeDirectory", "StateDirectory", "CacheDirectory", "LogsDirectory", "ConfigurationDirectory"}, isolation, confinement)
 
@@ -60,6 +60,7 @@ func (t *Tester) show(ctx context.Context, units []string) ([]service, error) {
 			key, value, _ := strings.Cut(line, "=")
 			s.properties[key] = append(s.properties[key], value)
 		}
+		s.clearUnset()
 		services = append(services, s)
 	}
 	t.findMainProcesses(services)
@@ -127,7 +128,7 @@ func (s service) checks() []check {
 		if !known {
 			continue
 		}
-		one := check{Check: built, unit: s.unit, dir: strings.TrimLeft(s.get("WorkingDirectory"), "!-")}
+		one := check{Check: built, unit: s.unit, dir: strings.TrimLeft(s.get("WorkingDirectory"), "!-"), private: c.hasPrivateVariables()}
 		one.Env = slices.Concat(c.env, built.Env)
 		one.maxFiles, _ = strconv.ParseUint(s.get("LimitNOFILESoft"), 10, 64) // it may be "infinity"
 		if user.UID != 0 {
@@ -143,6 +144,15 @@ func (s service) checks() []check {
 		checks = append(checks, one)
 	}
 	return checks
+}
+
+// hasKnownProgram reports whether the table of software has a test for the service's program.
+func (s service) hasKnownProgram() bool {
+	if match := execLine().FindStringSubmatch(s.get("ExecStart")); match != nil && s.testOf(match[1]).Checks != nil {
+		return true
+	}
+	program, err := os.Readlink(s.process("exe"))
+	return err == nil && s.testOf(unit.InstalledName(program)).Checks != nil
 }
 
 // testOf returns the test of a program. Its Checks are nil if it has none.

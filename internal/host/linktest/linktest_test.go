@@ -3,6 +3,7 @@ package linktest
 import (
 	"context"
 	"errors"
+	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -34,8 +35,18 @@ echo 'int price(void); int main(void) { return price(); }' | gcc -xc -o shop - -
 	return filepath.Join(dir, "shop"), script
 }
 
-func TestUnresolved(t *testing.T) {
+func testOne(t *testing.T, program string, mapped ...string) Result {
+	t.Helper()
+	results, err := Test(t.Context(), boot.Here, []Program{{Path: "/no/such/program"}, {Path: "/bin/sh"}, {Path: program, Mapped: mapped}})
+	if err != nil || results[0].Judged || !results[1].Comparable() {
+		t.Fatalf("got %+v, %v", results, err)
+	}
+	return results[2]
+}
+
+func TestNewProblems(t *testing.T) {
 	program, script := build(t)
+	library := filepath.Join(filepath.Dir(program), "libshop.so")
 	for _, c := range []struct{ change, want string }{
 		{":", ""},
 		{"lib 'int cost(void) { return 0; }' -Wl,--version-script=v1", "undefined symbol: price"},
@@ -44,14 +55,45 @@ func TestUnresolved(t *testing.T) {
 		{"rm libshop.so", "libshop.so => not found"},
 	} {
 		script(c.change)
-		got, err := Unresolved(t.Context(), boot.Here, program)
-		if err != nil || (len(got) == 0) != (c.want == "") || !strings.Contains(strings.Join(got, "\n"), c.want) {
-			t.Errorf("after %s: got %q, %v; want %q", c.change, got, err, c.want)
+		got := testOne(t, program, library)
+		if !got.Judged || (len(got.Problems) == 0) != (c.want == "") || !strings.Contains(strings.Join(got.Problems, "\n"), c.want) {
+			t.Errorf("after %s: got %+v; want %q", c.change, got, c.want)
 		}
 	}
+	if got := testOne(t, program); got.Comparable() {
+		t.Errorf("a running program whose library the loader does not find is a baseline: %+v", got)
+	}
 	script(`printf '#!/bin/sh\n' >shop`)
-	if got, err := Unresolved(t.Context(), boot.Here, program); !errors.Is(err, ErrNoResult) {
-		t.Errorf("a script: got %q, %v", got, err)
+	if got := testOne(t, program); got.Judged {
+		t.Errorf("a script: got %+v", got)
+	}
+}
+
+func TestAPluginTakesSymbolsFromItsProgram(t *testing.T) {
+	program, script := build(t)
+	plugin := filepath.Join(filepath.Dir(program), "plugin.so")
+	calling := func(function string) Result {
+		script(fmt.Sprintf(`echo 'int %[1]s(void), unused(void); int hook(void) { return %[1]s() + unused(); }
+__attribute__((constructor)) static void run(void) { __builtin_trap(); }' | gcc -xc -shared -fPIC -o plugin.so -`, function))
+		return testOne(t, program, plugin, plugin+".renamed")
+	}
+	before := calling("getpid")
+	if !before.Comparable() || len(before.Problems) != 1 {
+		t.Fatalf("got %+v", before)
+	}
+	if added := calling("price").Since(before.Problems); len(added) > 0 {
+		t.Errorf("a symbol of the program's library: %q", added)
+	}
+	if added := calling("cost").Since(before.Problems); len(added) != 1 || !strings.Contains(added[0], "cost") {
+		t.Errorf("a symbol that nothing has: %q", added)
+	}
+	script("echo >plugin.so")
+	if added := testOne(t, program, plugin).Since(before.Problems); len(added) != 1 {
+		t.Errorf("a truncated plugin: %q", added)
+	}
+	script("chmod 666 plugin.so")
+	if got := testOne(t, program, plugin); !got.Judged || len(got.Problems) > 0 {
+		t.Errorf("the loader has read a file that anyone can write: %+v", got)
 	}
 }
 
@@ -61,21 +103,22 @@ func TestTheLoaderHasNoPrivileges(t *testing.T) {
 		t.Skip("needs root")
 	}
 	script("chmod 600 libshop.so")
-	if got, err := Unresolved(t.Context(), boot.Here, program); len(got) == 0 {
-		t.Errorf("the loader has read a library that only root can read (%v)", err)
+	if got := testOne(t, program); len(got.Problems) == 0 {
+		t.Errorf("the loader has read a library that only root can read: %+v", got)
 	}
 }
 
 func TestAProgramThatOthersCanReplaceIsNotLoaded(t *testing.T) {
 	program := filepath.Join(t.TempDir(), "shop")
-	if err := errors.Join(os.WriteFile(program, nil, 0o755), os.Chmod(program, 0o777)); err != nil {
+	code, err := os.ReadFile("/bin/sh")
+	if err := errors.Join(err, os.WriteFile(program, code, 0o755), os.Chmod(program, 0o777)); err != nil {
 		t.Fatal(err)
 	}
 	run := func(context.Context, string, ...string) (string, error) {
 		t.Error("the loader ran")
 		return "", nil
 	}
-	if _, err := Unresolved(t.Context(), run, program); !errors.Is(err, ErrNoResult) {
-		t.Errorf("got %v", err)
+	if got, err := Test(t.Context(), run, []Program{{Path: program}}); err != nil || got[0].Judged {
+		t.Errorf("got %+v, %v", got, err)
 	}
 }

@@ -33,5 +33,5 @@ func (h *Host) TestConfigurations(ctx context.Context, config string, units []st
 	if h.Bare || len(units) == 0 {
 		return nil, nil
 	}
-	return (&configtest.Tester{Root: h.Root, Dir: config, Ask: h.Ask, Run: h.Run, ReadOnly: h.ReadOnly}).Test(ctx, units)
+	return h.tester(config).Test(ctx, units)
 }

@@ -16,7 +16,7 @@ import (
 
 var (
 	// deletedCode matches a line of /proc/PID/maps: addresses, rights, offset, device, inode, path.
-	deletedCode = lazy.Regexp(`(?m)^\S+ ..x. \S+ \S+ \S+ +(/.*) \(deleted\)$`)
+	deletedCode = lazy.Regexp(`(?m)^\S+ ..x. \S+ \S+ (\S+) +(/.*) \(deleted\)$`)
 	// scratch matches memory that only has a file's name, O_TMPFILE files, and directories for temporary files.
 	scratch = lazy.Regexp(`^/(memfd:|SYSV|anon_hugepage|\[|dev/|run/)|/#[0-9]+$|/\.?(tmp|temp|cache)/`)
 	// systemCode matches the directories that only package managers and administrators write to.
@@ -40,8 +40,11 @@ func (h *Host) replaced(dir, maps string, end time.Time) string {
 		if time.Now().After(end) {
 			break
 		}
-		file := systemd.InstalledName(m[1])
-		if !scratch().MatchString(file) && (updated(root, file, program == m[1]+" (deleted)") || root != h.Root && updated(h.Root, file, false)) {
+		file := systemd.InstalledName(m[2])
+		if h.isRestored(file, m[1]) {
+			continue
+		}
+		if !scratch().MatchString(file) && (updated(root, file, program == m[2]+" (deleted)") || root != h.Root && updated(h.Root, file, false)) {
 			return file
 		}
 	}

@@ -34,6 +34,8 @@ type running struct {
 	unprivileged bool
 	// mapped has the files that it runs code from, and when each was replaced, if it was.
 	mapped map[string]time.Time
+	// loaded has those files for each of its executables.
+	loaded map[string]map[string]bool
 }
 
 var (
@@ -69,7 +71,7 @@ func (r *running) ownFiles() []string {
 // read looks at the processes of the service. Its program is that of the main process. Only if that
 // is an interpreter, as with a wrapper script, are the others more than the jobs and sessions that it serves.
 func (r *running) read(processes []systemd.Process, files *fileCache) error {
-	r.mapped = map[string]time.Time{}
+	r.mapped, r.loaded = map[string]time.Time{}, map[string]map[string]bool{}
 	main := max(0, slices.IndexFunc(processes, func(p systemd.Process) bool { return p.PID == r.MainPID }))
 	if r.started.IsZero() && r.Name != restart.Manager { // systemd does not describe the units of users
 		r.started = bootedAt().Add(processes[main].Started)
@@ -84,7 +86,11 @@ func (r *running) read(processes []systemd.Process, files *fileCache) error {
 			return fmt.Errorf("find services that need a restart: %w", err)
 		}
 		own := i == main || wrapped
+		if r.loaded[p.Program] == nil {
+			r.loaded[p.Program] = map[string]bool{}
+		}
 		for _, f := range files.of(p.Dir, maps) {
+			r.loaded[p.Program][f.path] = true
 			if !f.replaced.Before(r.mapped[f.path]) {
 				r.mapped[f.path] = f.replaced
 			}
@@ -181,6 +187,9 @@ func (c *fileCache) look(dir string, m mapping, line string) mappedFile {
 			return mappedFile{}
 		}
 		return mappedFile{path: m.path, language: languageOf(m.path)}
+	}
+	if path := systemd.InstalledName(m.path); c.host.isRestored(path, m.inode) {
+		return mappedFile{path: path, language: languageOf(path)}
 	}
 	path := c.host.replaced(dir, line, c.end)
 	if path == "" {

@@ -27,6 +27,9 @@ type surveyCache struct {
 	stoppers, restarters map[string][]string // see pkgdb.Database.Stoppers
 	units                map[string]knownUnit
 	exempted             needrestartCache
+	// installed has the packages that are younger than the oldest service, and inodes the files that services map.
+	installed map[string]time.Time
+	inodes    map[string]bool
 }
 
 type knownUnit struct {
@@ -63,7 +66,8 @@ func (h *Host) Services(ctx context.Context, rules restart.Rules, since time.Tim
 	if err != nil {
 		return nil, err
 	}
-	maps.DeleteFunc(installed, func(_ string, at time.Time) bool { return at.Before(since.Truncate(time.Second)) }) // rpm has whole seconds
+	c.installed = installed
+	code, _ := h.restored.load()
 	exempted, err := c.exempted.of(ctx, h, slices.Sorted(maps.Keys(c.units)))
 	if err != nil {
 		return nil, err
@@ -76,7 +80,12 @@ func (h *Host) Services(ctx context.Context, rules restart.Rules, since time.Tim
 		if standalone.Spares(rules, &s) {
 			s.Exempt = reason.RestartNeverHost
 		}
-		if s.Stale, s.StaleBy = r.staleness(&s, c.owners, installed, since); s.Stale != "" || !systemd.OfUser(s.Unit) {
+		changed := code.withoutAbsences(installed, r.started)
+		maps.DeleteFunc(changed, func(_ string, at time.Time) bool { return at.Before(since.Truncate(time.Second)) }) // rpm has whole seconds
+		if since.IsZero() {
+			s.Unloaded = r.unloaded(&s, c.owners, changed)
+		}
+		if s.Stale, s.StaleBy = r.staleness(&s, c.owners, changed, since); s.Stale != "" || !systemd.OfUser(s.Unit) {
 			services = append(services, s)
 		}
 	}
@@ -129,6 +138,10 @@ func (h *Host) runningServices(ctx context.Context, fresh bool) (all []*running,
 			return nil, err
 		}
 		all = append(all, r)
+	}
+	h.survey.inodes = map[string]bool{}
+	for m := range system.known {
+		h.survey.inodes[m.inode] = true
 	}
 	ordering.Sort(all, func(a, b *running) int { return strings.Compare(a.Name, b.Name) })
 	return all, nil
@@ -233,7 +246,7 @@ func (r *running) describe(owners map[string][]string, exempt reason.Code, uses 
 	s.Owners = packagesOf(owners, slices.Concat(r.programs, r.ownFiles()))
 	if uses {
 		s.Uses = packagesOf(owners, slices.Collect(maps.Keys(r.mapped)))
-		s.Programs, s.Unprivileged = r.programs, r.unprivileged
+		s.Unprivileged = r.unprivileged
 	}
 	return s
 }
@@ -289,6 +302,25 @@ func (r *running) staleness(s *restart.Service, owners map[string][]string, inst
 		return restart.ByModule, name
 	}
 	return "", ""
+}
+
+// unloaded returns the packages that the service would load in another version at its next start.
+func (r *running) unloaded(s *restart.Service, owners map[string][]string, installed map[string]time.Time) (u restart.Unloaded) {
+	var replaced []string
+	for file, at := range r.mapped {
+		if !at.IsZero() {
+			replaced = append(replaced, file)
+		}
+	}
+	programs, mapped := packagesOf(owners, r.programs), packagesOf(owners, replaced)
+	unmapped := restart.Service{Language: s.Language, After: s.After, Owners: slices.DeleteFunc(slices.Clone(s.Owners), func(name string) bool { return slices.Contains(programs, name) })}
+	for _, name := range slices.Sorted(maps.Keys(installed)) {
+		later := !r.started.IsZero() && installed[name].After(r.started)
+		if later && (slices.Contains(mapped, name) || unmapped.CauseOf([]string{name}) != "") {
+			u.Since, u.Packages = r.started, append(u.Packages, name)
+		}
+	}
+	return u
 }
 
 // invocations has a link for each running unit, which systemd makes anew at each start.

@@ -32,6 +32,7 @@ func (h *Host) checkers(q signals.Query) []checkerOf {
 		return nil
 	}
 	all := []checkerOf{
+		{signals.NextStart, nextStart{h}},
 		{signals.Answer, &answer.Checker{Root: h.Root, MayBeLost: excused}},
 		{signals.Workloads, h.workloads()},
 	}

@@ -35,6 +35,7 @@ type Host struct {
 	// Caller is the service that has started this process, if the process has left it.
 	Caller         string
 	survey         surveyCache
+	restored       restoredCache
 	threads        threadLog
 	kernelCheck    atomic.Pointer[kernelCheck]
 	microcodeCheck atomic.Pointer[microcodeCheck]

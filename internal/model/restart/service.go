@@ -5,6 +5,7 @@ package restart
 import (
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/afloat-project/afloat/internal/base/lazy"
 	"github.com/afloat-project/afloat/internal/base/reason"
@@ -27,8 +28,8 @@ type Service struct {
 	StoppedBy []string `json:"stopped_by,omitempty" since:"2"`
 	// RestartedBy are the packages whose scripts restart it by name. Only the host knows them.
 	RestartedBy []string `json:"-"`
-	// Programs are its executables that are no interpreters. Only the host knows them.
-	Programs []string `json:"-"`
+	// Unloaded is what has changed since it started. Only the host knows that.
+	Unloaded Unloaded `json:"-"`
 	// Unprivileged is set if its main process is not root's, and Uses has all that it maps. Only the host knows that.
 	Unprivileged bool `json:"-"`
 	// Listens is set if it has a socket that other machines can reach.
@@ -45,6 +46,13 @@ type Service struct {
 	// Stale is why it runs old code now, or "". StaleBy is the file or the package.
 	Stale   Cause  `json:"stale,omitempty" since:"2"`
 	StaleBy string `json:"stale_by,omitempty" since:"2"`
+}
+
+// Unloaded are the packages that a service would load in another version at its next start.
+type Unloaded struct {
+	// Since is when it started.
+	Since    time.Time `json:"since"`
+	Packages []string  `json:"packages"`
 }
 
 // Cause is how a change leaves a service with old code.

@@ -15,6 +15,8 @@ type Query struct {
 	Since time.Time
 	// Touched are the services that the change restarts, or has restarted.
 	Touched []string
+	// Installs are the binary packages that an update is about to install. They are set for the first readings.
+	Installs []string
 	// Changed are the binary packages of an update. They are known after it has begun.
 	Changed []string
 	// Rebooted is set if the change has booted the host, and InRotation once the host is back from the change.

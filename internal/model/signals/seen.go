@@ -13,6 +13,8 @@ type Seen struct {
 	More    int       `json:"more,omitempty" since:"2"`
 	// Unchecked are the restarted services that run, and that no signal has seen to work.
 	Unchecked []string `json:"unchecked,omitempty" since:"2"`
+	// Untested are the restarted services whose configuration test could not run, or gave no result.
+	Untested []string `json:"untested,omitempty" since:"2"`
 	// Workloads covers all trials of the change.
 	Workloads Revived `json:"workloads,omitzero" since:"2"`
 }
@@ -36,6 +38,9 @@ func SeenOf(after Readings, restarted []string) (s Seen) {
 		checked := slices.ContainsFunc(ofRestarted, func(r Reading) bool { return r.Unit == unit })
 		if !checked && len(s.Unchecked) < MaxSeen {
 			s.Unchecked = append(s.Unchecked, unit)
+		}
+		if after.In(Unknown).Has(Subject{NextStart, unit, Configuration}) && len(s.Untested) < MaxSeen {
+			s.Untested = append(s.Untested, unit)
 		}
 	}
 	return s
@@ -68,6 +73,6 @@ func (s Seen) Lines() (lines []string) {
 
 // Equal reports whether two values are the same.
 func (s Seen) Equal(other Seen) bool {
-	sameLists := slices.Equal(s.Working, other.Working) && slices.Equal(s.Unchecked, other.Unchecked)
+	sameLists := slices.Equal(s.Working, other.Working) && slices.Equal(s.Unchecked, other.Unchecked) && slices.Equal(s.Untested, other.Untested)
 	return sameLists && s.More == other.More && s.Workloads.Equal(other.Workloads)
 }

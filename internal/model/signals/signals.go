@@ -82,20 +82,28 @@ func (r Reading) With(state State, detail string) Reading {
 	return r
 }
 
+// Configuration is the name of a NextStart subject that is a configuration test. The others are programs.
+const Configuration = "configuration"
+
+// OfConfiguration reports whether the reading is that of a configuration test.
+func (r Reading) OfConfiguration() bool { return r.Kind == NextStart && r.Name == Configuration }
+
 // Observation returns the failure of a check as a symptom.
 func (r Reading) Observation() verdict.Observation {
-	code := verdict.AnswerFails
+	code, text := verdict.AnswerFails, r.Subject.String()+" no longer works: "
 	switch {
 	case r.Relayed:
 		code = verdict.SiteFails
+	case r.OfConfiguration():
+		code, text = verdict.ConfigFails, "the configuration of "+r.Unit+" fails its test: "
 	case r.Kind == NextStart:
-		code = verdict.ConfigFails
+		code, text = verdict.LinkFails, r.Subject.String()+" would not start again: "
 	case r.Kind == WayIn:
 		code = verdict.LoginFails
 	case r.Kind == Workloads:
 		code = verdict.WorkloadDown
 	}
-	return verdict.Observation{Symptom: verdict.Symptom{Code: code, Unit: r.Unit}, Text: r.Subject.String() + " no longer works: " + r.Detail}
+	return verdict.Observation{Symptom: verdict.Symptom{Code: code, Unit: r.Unit}, Text: text + r.Detail}
 }
 
 // Readings are the readings of different subjects.

@@ -21,6 +21,7 @@ const (
 	BootFailed   Code = "boot-failed"   // the host went down, or a kernel did not boot
 	HostCrashed  Code = "host-crashed"  // the kernel crashed, and the updates have no kernel code
 	ConfigFails  Code = "config-fails"  // a service's configuration fails its test
+	LinkFails    Code = "link-fails"    // a service's program lacks a library or a symbol
 	HostCheck    Code = "host-check"    // a check or probe of the host fails
 	PolicyCheck  Code = "policy-check"  // a check of the policy fails, and nothing else does
 	ScriptFailed Code = "script-failed" // a package's own script fails, or its files cannot be unpacked
@@ -82,6 +83,7 @@ func (s Symptom) String() string {
 		BootFailed:   "the host went down or did not boot",
 		HostCrashed:  "the host crashed",
 		ConfigFails:  "the configuration of " + unit + " failed its test",
+		LinkFails:    unit + " lacked a library or a symbol",
 		PolicyCheck:  "a policy's check failed",
 		ScriptFailed: "the installation failed",
 		HookRejected: "a hook failed",
