@@ -93,6 +93,8 @@ type Restarting struct {
 	ByOthers []string `json:"by_others,omitempty"`
 	// Downtime is how long services have been down since the update began, or since its last boot.
 	Downtime []restart.Outage `json:"downtime,omitempty"`
+	// FailedWorkloads need a start in the next trial too.
+	FailedWorkloads FailedWorkloads `json:"failed_workloads,omitzero"`
 }
 
 // Rebooting is the data of StepReboot and StepBooting. StepVerify compares it with the running kernel.

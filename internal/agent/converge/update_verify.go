@@ -15,6 +15,7 @@ func (t *turn) verifyUpdate(u Update) bool {
 	running, probes := t.o.Kernel.Release, t.o.Probes
 	if probes.Known {
 		u.Restarting, u.Seen.Workloads = u.measured(t.o.Update), u.Seen.Workloads.Then(t.o.Update.Workloads)
+		u.FailedWorkloads = u.FailedWorkloads.after(t.o.Update.Signals)
 	}
 	fellBack := u.Release != "" && u.Release != running
 	switch {

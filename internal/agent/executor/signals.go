@@ -31,6 +31,7 @@ func (h *Executor) queryAfter(j *converge.Journal) signals.Query {
 	q := h.queryBefore(scope.Touched)
 	since, _ := evidence.Disrupted(j)
 	q.Began, q.Since, q.Rebooted = h.beganAt(j), h.wallTime(since), scope.Rebooted
+	q.Failed, q.Witness = j.Update.WorkloadsOnTrial()
 	if of.Tx != "" && h.hands.Packages != nil {
 		q.Changed, _ = h.hands.Packages.Names([]converge.Work{{Of: of}}) // the change has read the same file
 	}

@@ -10,6 +10,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/afloat-project/afloat/internal/host/boot"
@@ -32,6 +33,8 @@ const (
 	askLimit = 20 * time.Second
 	// maxText bounds a name or an error from a runtime.
 	maxText = 200
+	// healthPrefix makes the name of a container's subject that of its health check.
+	healthPrefix = "health check of "
 )
 
 // Find returns a subject for each workload that runs, and for each health check. The most important come first.
@@ -51,7 +54,7 @@ func (c *Checker) Find(ctx context.Context, _ signals.Query) (signals.Readings, 
 		default:
 			lasting = append(lasting, readingOf(w, w.title, files))
 			if w.Health = w.health.status != ""; w.Health {
-				checks = append(checks, readingOf(w, "health check of "+w.title, files))
+				checks = append(checks, readingOf(w, healthPrefix+w.title, files))
 			}
 		}
 	}
@@ -202,6 +205,8 @@ func (c *Checker) inspect(ctx context.Context, p product, q signals.Query, looks
 	for i := range looks {
 		l := &looks[i]
 		l.runtime, l.now, l.change = r, present[l.was.ID], changeFor(l.was)
+		l.change.failed = slices.Contains(q.Failed, l.Subject)
+		l.change.witness = q.Witness.Unit == l.Unit && strings.TrimPrefix(q.Witness.Name, healthPrefix) == l.Name
 		switch {
 		case err != nil:
 			l.now = workload{phase: runtimeHung}

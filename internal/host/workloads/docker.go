@@ -125,6 +125,11 @@ func (d docker) start(ctx context.Context, id string) error {
 	return err
 }
 
+func (d docker) restart(ctx context.Context, id string) error {
+	_, err := d.request(ctx, http.MethodPost, "/containers/"+url.PathEscape(id)+"/restart")
+	return err
+}
+
 func (d docker) restoresLive(ctx context.Context) bool {
 	info, err := get[struct{ LiveRestoreEnabled bool }](ctx, d, "/info")
 	return err == nil && info.LiveRestoreEnabled

@@ -24,6 +24,8 @@ const (
 type change struct {
 	signals.Query
 	now time.Time
+	// failed and witness are set if the workload is among Query.Failed, or is Query.Witness.
+	failed, witness bool
 	// stops are those of the workload's daemon that the change has caused.
 	stops func() []unit.Stop
 	// replacesPrograms reports whether it updates the runtime's programs, and replacesDependencies anything that they need.
@@ -105,19 +107,24 @@ func judgeNewRun(was origin, w workload, c change) finding {
 func judgeDown(was origin, w workload, c change) finding {
 	// Once the host is back in rotation, the change has stopped nothing more.
 	justRestarted := func() bool { return !c.InRotation && c.restartsRuntime() }
+	// A cluster manager may have started any other guest on another host, and two copies would destroy its disks.
+	mayStart := was.Runtime != libvirtName || was.AtBoot
+	notStartedSince := (w.phase == exited || w.phase == crashed) && w.Started.Before(c.Since)
+	stoppedForTrial := c.witness && w.finished.After(c.Since)
 	switch {
+	case notStartedSince && (c.failed || stoppedForTrial):
+		return fails("it has not started again").startingIf(mayStart)
 	case w.phase == exited:
 		return judgeExit(was, w, c)
 	case w.phase == refused && (c.reaches(was) || c.replacesDependencies()):
-		return fails("it cannot start: " + w.startError).startingIf(was.Runtime != libvirtName || was.AtBoot)
+		return fails("it cannot start: " + w.startError).startingIf(mayStart)
 	case w.phase == restarting && w.exitCode != 0 && c.reaches(was):
 		if c.predates(w.finished) {
 			return notReady("it waits for its next start").fromInside()
 		}
 		return fails("it keeps exiting").fromInside()
-	case w.phase == crashed && justRestarted():
-		// A cluster manager may have started any other guest on another host, and two copies would destroy its disks.
-		return fails("its process has died").startingIf(was.AtBoot)
+	case w.phase == crashed && justRestarted(): // a start would hide that the update kills guests
+		return fails("its process has died")
 	case w.phase == forgotten && c.restartsRuntime():
 		return fails(was.Daemon + " no longer lists it, although its files are there")
 	case w.phase == awaited && justRestarted():
@@ -166,6 +173,13 @@ func judgeHealth(was origin, w workload, c change) finding {
 		return notReady("it has not passed since the change").fromInside()
 	}
 	return noEvidence
+}
+
+// needsRestart reports whether a running workload has to start once more, to show whether the packages on trial can start it.
+// One that has failed in its old run shows that without a restart.
+func needsRestart(was origin, w workload, c change) bool {
+	ofEarlierTrial := w.phase == running && !w.Started.Equal(was.Started) && w.Started.Before(c.Since)
+	return c.witness && ofEarlierTrial && was.Owner == "" && !was.Health
 }
 
 // leftByOthers reports whether a workload is down without counting against the change.

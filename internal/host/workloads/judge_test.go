@@ -18,6 +18,7 @@ func changeOf(deeds ...string) change {
 		did[deed] = true
 	}
 	c := change{Query: signals.Query{Began: at(0), Since: at(30), Rebooted: did["reboot"], InRotation: did["in rotation"]}, now: at(60)}
+	c.failed, c.witness = did["failed"], did["witness"]
 	c.replacesPrograms = func() bool { return did["runc"] }
 	c.replacesDependencies = func() bool { return did["runc"] || did["library"] }
 	c.stops = func() []unit.Stop {
@@ -83,13 +84,27 @@ func TestJudge(t *testing.T) {
 		"no pod after the boot":             {always, workload{phase: awaited}, changeOf("reboot"), signals.NotReady, false},
 		"the last pod has moved":            {always, workload{phase: awaited}, changeOf("runc"), signals.Unknown, false},
 		"a guest dies with the daemon":      {guest, workload{phase: crashed}, changeOf("restart"), signals.Fails, false},
-		"an autostart guest dies with it":   {autostart, workload{phase: crashed}, changeOf("restart"), signals.Fails, true},
+		"an autostart guest dies with it":   {autostart, workload{phase: crashed}, changeOf("restart"), signals.Fails, false},
+		"it died in the last trial":         {autostart, workload{phase: exited}, changeOf("failed"), signals.Fails, true},
+		"another guest died in it":          {guest, workload{phase: exited}, changeOf("failed"), signals.Fails, false},
+		"failed, and has now finished":      {plain, run(exited, 31, 40, 0), changeOf("failed"), signals.Unknown, false},
+		"is down after its trial restart":   {plain, run(exited, 15, 31, 0), changeOf("witness"), signals.Fails, true},
 		"a guest dies by itself":            {autostart, workload{phase: crashed}, changeOf("runc"), signals.Unknown, false},
 		"a guest was off before a restart":  {autostart, workload{phase: exited}, changeOf("restart"), signals.Unknown, false},
 		"a guest cannot start":              {guest, workload{phase: refused}, changeOf("runc"), signals.Fails, false},
 	} {
 		if got := judge(c.was, c.now, c.change); got.state != c.want || got.needsStart != c.starts {
 			t.Errorf("%s: got %+v, want the state %q (start: %t)", name, got, c.want, c.starts)
+		}
+	}
+}
+
+func TestOnlyAWitnessThatWasDownIsRestarted(t *testing.T) {
+	was := origin{Started: at(long)}
+	for started, want := range map[int]bool{long: false, 15: true, 31: false} {
+		w := run(running, started, 0, 0)
+		if needsRestart(was, w, changeOf("witness")) != want || needsRestart(was, w, changeOf("failed")) {
+			t.Errorf("started at %d: want a restart: %t", started, want)
 		}
 	}
 }

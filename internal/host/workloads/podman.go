@@ -85,8 +85,12 @@ func (p podman) inspect(ctx context.Context, earlier []origin) (map[string]workl
 	return all, err
 }
 
-// start gives the container's monitor a scope of its own. It would otherwise end with the unit that runs the command.
-func (p podman) start(ctx context.Context, id string) error {
-	_, err := p.run(ctx, "systemd-run", "--scope", "--quiet", "--collect", "--", "podman", onThisHost, "start", "--", id)
+func (p podman) start(ctx context.Context, id string) error { return p.inScope(ctx, "start", id) }
+
+func (p podman) restart(ctx context.Context, id string) error { return p.inScope(ctx, "restart", id) }
+
+// inScope gives the container's new monitor a scope of its own. It would otherwise end with the unit that runs the command.
+func (p podman) inScope(ctx context.Context, command, id string) error {
+	_, err := p.run(ctx, "systemd-run", "--scope", "--quiet", "--collect", "--", "podman", onThisHost, command, "--", id)
 	return err
 }

@@ -8,26 +8,42 @@ import (
 	"github.com/afloat-project/afloat/internal/model/signals"
 )
 
-// startLimit is the time for the starts of one call.
-const startLimit = time.Minute
+const (
+	// startsWithin is the time after which one call begins no further start.
+	startsWithin = time.Minute
+	// startLimit is the time for one start. A restart also waits for the container's own time to stop.
+	startLimit = 5 * time.Minute
+)
 
-// Start starts those of some workloads that the change has left down, in the order of their earlier starts.
-// It passes over those in tried, and returns the subjects that it has tried now.
+// Start starts those of some workloads that the change has left down, in the order of their earlier starts, and
+// restarts Query.Witness. It passes over those in tried, and returns the subjects that it has tried now.
 func (c *Checker) Start(ctx context.Context, q signals.Query, earlier signals.Readings, tried []signals.Subject) (result signals.Revived, attempts []signals.Subject) {
-	ctx, cancel := context.WithTimeout(ctx, startLimit)
-	defer cancel()
+	end := time.Now().Add(startsWithin)
 	for _, l := range c.lookAt(ctx, q, earlier) {
-		switch due := l.finding.needsStart && !slices.Contains(tried, l.Subject); {
-		case due && ctx.Err() == nil:
+		switch start := l.starter(); {
+		case start != nil && !slices.Contains(tried, l.Subject) && time.Now().Before(end):
 			attempts = append(attempts, l.Subject)
-			if err := l.runtime.start(ctx, l.was.ID); err == nil { // the next reading has the runtime's error
+			limited, cancel := context.WithTimeout(ctx, startLimit)
+			if err := start(limited, l.was.ID); err == nil { // the next reading has the runtime's error
 				result.Started = append(result.Started, l.Name)
 			}
+			cancel()
 		case l.finding == noEvidence && endedByChange(l.was, l.now, l.change):
 			result.Ended = append(result.Ended, l.Name)
 		}
 	}
 	return result, attempts
+}
+
+// starter returns what gives the workload the new run that it needs, or nil.
+func (l look) starter() func(ctx context.Context, id string) error {
+	if l.finding.needsStart {
+		return l.runtime.start
+	}
+	if r, able := l.runtime.(restarter); able && needsRestart(l.was, l.now, l.change) {
+		return r.restart
+	}
+	return nil
 }
 
 // Endangered returns a warning for each one-off container that a restart of some services, or a reboot, would end for good.

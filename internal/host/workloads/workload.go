@@ -20,6 +20,11 @@ type runtime interface {
 	start(ctx context.Context, id string) error
 }
 
+// restarter is a runtime whose workloads may be restarted. A guest never is.
+type restarter interface {
+	restart(ctx context.Context, id string) error
+}
+
 // phase is what a workload is doing.
 type phase int
 

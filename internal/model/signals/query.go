@@ -19,6 +19,9 @@ type Query struct {
 	Installs []string
 	// Changed are the binary packages of an update. They are known after it has begun.
 	Changed []string
+	// Failed are the workloads that have failed in the last trial of an update. Witness, if set, is one to restart in this trial.
+	Failed  []Subject
+	Witness Subject
 	// Rebooted is set if the change has booted the host, and InRotation once the host is back from the change.
 	Rebooted, InRotation bool
 }
