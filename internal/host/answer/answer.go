@@ -103,7 +103,7 @@ func (s *survey) read(ctx context.Context, q signals.Query, r signals.Reading, r
 	if i < 0 || !requests[i].behind.include(before.Behind) {
 		return r.With(signals.Unknown, "")
 	}
-	limit := patient
+	limit, followsRestart := patient, len(restarted) > 0 && !q.InRotation
 	if q.Began.IsZero() {
 		limit = quick
 	}
@@ -114,13 +114,16 @@ func (s *survey) read(ctx context.Context, q signals.Query, r signals.Reading, r
 		text, _ := json.Marshal(baseline{Full: got.full, Behind: requests[i].behind.units()}) // these types always encode
 		r.Target = string(text)
 	}
-	if got.state == signals.Works && before.Full && !got.full {
+	doesLess := got.state == signals.Works && before.Full && !got.full
+	if doesLess {
 		got.state = signals.Fails
-		// A deployment can also remove a page or protect it. So that counts only right after the site got new code.
-		followsRestart := len(restarted) > 0 && !q.InRotation
-		if requests[i].Protocol == software.HTTP && !followsRestart && !q.Began.IsZero() {
-			got.state = signals.Unknown
-		}
+	}
+	// A deployment can remove a page, protect it, or turn TLS 1.2 off. So these count only right after a restart.
+	pageIsGone := doesLess && requests[i].Protocol == software.HTTP
+	mayBeIntended := pageIsGone || requests[i].Protocol == software.Handshake12
+	counts := q.Began.IsZero() || followsRestart
+	if mayBeIntended && !counts && got.state != signals.Works {
+		got.state = signals.Unknown
 	}
 	r = r.With(got.state, strings.ToValidUTF8(got.detail, "?"))
 	r.Relayed = got.relayed && got.state != signals.Works

@@ -165,7 +165,7 @@ func TestStatuses(t *testing.T) {
 		before := h.working(signals.Query{})
 		s.status.Store(c.after)
 		after := h.Read(t.Context(), c.q, before)
-		if schemes(after) != "tls https" || after[0].State != signals.Works || after[1].State != c.want || s.requests.Load() != 2 {
+		if schemes(after) != "tls1.2 https" || after[0].State != signals.Works || after[1].State != c.want || s.requests.Load() != 2 {
 			t.Errorf("%+v: got %+v after %d requests", c, after, s.requests.Load())
 		} else if c.want == signals.Fails && !after[1].Relayed {
 			t.Errorf("%+v is not relayed", c)
@@ -178,8 +178,11 @@ func TestBrokenTLS(t *testing.T) {
 	s := h.nginx("")
 	before := h.working(signals.Query{})
 	s.badTLS.Store(true)
-	failing := h.Read(t.Context(), inRotation, before).In(signals.Fails)
-	if schemes(failing) != "tls https" || failing[1].Relayed || failing[1].Name != "https://shop.test:"+port(s.listener)+"/" {
+	if failing := h.Read(t.Context(), inRotation, before).In(signals.Fails); schemes(failing) != "https" {
+		t.Errorf("in rotation: %+v", failing)
+	}
+	failing := h.Read(t.Context(), inTrial, before).In(signals.Fails)
+	if schemes(failing) != "tls1.2 https" || failing[1].Relayed || failing[1].Name != "https://shop.test:"+port(s.listener)+"/" {
 		t.Errorf("got %+v", failing)
 	}
 	if left := h.working(signals.Query{}); len(left) > 0 {
@@ -207,21 +210,21 @@ func TestWhichSitesGetRequests(t *testing.T) {
 		noHTTP     bool
 		want       string
 	}{
-		"a local backend":           {behind("app.service", "/srv/app"), false, "tls https"},
-		"NoHTTP":                    {behind("app.service", "/srv/app"), true, "tls"},
-		"an idle backend":           {behind("init.scope", "/usr/lib/systemd/systemd"), false, "tls"},
-		"a user's backend":          {behind("user.slice/user@1000.service/app.service", "/srv/app"), false, "tls"},
-		"a tunnel":                  {behind("tunnel.service", "/usr/bin/socat"), false, "tls"},
-		"a cache":                   {behind("varnish.service", "/usr/sbin/varnishd"), false, "tls"},
-		"another host":              {func(*host) string { return "proxy_pass http://192.0.2.200;" }, false, "tls"},
-		"a port without a listener": {func(*host) string { return "proxy_pass http://127.0.0.1:1;" }, false, "tls"},
-		"fail2ban":                  {fail2ban(""), false, "tls https"},
-		"fail2ban for itself":       {fail2ban("ignoreself = false"), false, "tls"},
-		"fail2ban with ignoreip":    {fail2ban("ignoreself = false\nignoreip = 127.0.0.1/8"), false, "tls https"},
+		"a local backend":           {behind("app.service", "/srv/app"), false, "tls1.2 https"},
+		"NoHTTP":                    {behind("app.service", "/srv/app"), true, "tls1.2 tls"},
+		"an idle backend":           {behind("init.scope", "/usr/lib/systemd/systemd"), false, "tls1.2 tls"},
+		"a user's backend":          {behind("user.slice/user@1000.service/app.service", "/srv/app"), false, "tls1.2 tls"},
+		"a tunnel":                  {behind("tunnel.service", "/usr/bin/socat"), false, "tls1.2 tls"},
+		"a cache":                   {behind("varnish.service", "/usr/sbin/varnishd"), false, "tls1.2 tls"},
+		"another host":              {func(*host) string { return "proxy_pass http://192.0.2.200;" }, false, "tls1.2 tls"},
+		"a port without a listener": {func(*host) string { return "proxy_pass http://127.0.0.1:1;" }, false, "tls1.2 tls"},
+		"fail2ban":                  {fail2ban(""), false, "tls1.2 https"},
+		"fail2ban for itself":       {fail2ban("ignoreself = false"), false, "tls1.2 tls"},
+		"fail2ban with ignoreip":    {fail2ban("ignoreself = false\nignoreip = 127.0.0.1/8"), false, "tls1.2 https"},
 	} {
 		h := newHost(t)
 		s := h.nginx(c.directives(h))
-		if got := schemes(h.working(signals.Query{NoHTTP: c.noHTTP})); got != c.want || (s.requests.Load() > 0) != (got == "tls https") {
+		if got := schemes(h.working(signals.Query{NoHTTP: c.noHTTP})); got != c.want || (s.requests.Load() > 0) != (got == "tls1.2 https") {
 			t.Errorf("%s: got %q after %d requests, want %q", name, got, s.requests.Load(), c.want)
 		}
 	}
@@ -230,7 +233,7 @@ func TestWhichSitesGetRequests(t *testing.T) {
 func TestABadRequestIsNotRepeated(t *testing.T) {
 	h := newHost(t)
 	h.nginx("").status.Store(http.StatusBadRequest)
-	if got := schemes(h.working(signals.Query{})); got != "tls" {
+	if got := schemes(h.working(signals.Query{})); got != "tls1.2" {
 		t.Errorf("got %q", got)
 	}
 }

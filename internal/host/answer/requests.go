@@ -61,14 +61,15 @@ func (s *survey) requests(q signals.Query) (all []request) {
 			if e.Protocol == software.HTTP {
 				allowed = allowed && !q.NoHTTP && s.follow(&r, e.Backends, 0)
 			}
-			// TLS is a subject of its own, so that it is compared even where no page works.
-			isHTTPS, covered := e.Protocol == software.HTTP && e.TLS, allowed && shaken[e.Socket]
-			if isHTTPS && !covered {
-				handshake := request{Endpoint: software.Endpoint{Socket: e.Socket, Protocol: software.Handshake, TLS: true, Host: e.Host}, holder: h, file: r.file}
-				all, shaken[e.Socket] = append(all, handshake), true
+			// The older version has other code, and is compared even where no page works.
+			isHTTPS := e.Protocol == software.HTTP && e.TLS
+			if isHTTPS && !shaken[e.Socket] {
+				all, shaken[e.Socket] = append(all, r.only(software.Handshake12)), true
 			}
 			if allowed {
 				all = append(all, r)
+			} else if isHTTPS {
+				all = append(all, r.only(software.Handshake))
 			}
 		}
 	}
@@ -79,6 +80,15 @@ func (s *survey) requests(q signals.Query) (all []request) {
 		}
 	}
 	return all
+}
+
+// only returns the request cut short after its handshake.
+func (r request) only(handshake software.Protocol) request {
+	return request{Endpoint: software.Endpoint{Socket: r.Socket, Protocol: handshake, TLS: true, Host: r.Host}, holder: r.holder, file: r.file}
+}
+
+func (r request) isHandshake() bool {
+	return r.Protocol == software.Handshake || r.Protocol == software.Handshake12
 }
 
 // maxHops bounds a chain of proxies.
@@ -154,7 +164,7 @@ func (r request) authority() string {
 }
 
 func (r request) scheme() string {
-	if r.TLS && r.Protocol != software.Handshake {
+	if r.TLS && !r.isHandshake() {
 		return string(r.Protocol) + "s"
 	}
 	return string(r.Protocol)
@@ -165,7 +175,7 @@ func (r request) name() string {
 	where := r.Address.String()
 	if r.Network == "unix" {
 		where = fmt.Sprintf("%.64s", strings.ToValidUTF8(filepath.Base(r.Path), "?"))
-	} else if r.Protocol == software.HTTP || r.Protocol == software.Handshake {
+	} else if r.Protocol == software.HTTP || r.isHandshake() {
 		where = r.authority()
 	}
 	if r.Protocol == software.HTTP {

@@ -40,17 +40,18 @@ type protocol struct {
 }
 
 var protocols = map[software.Protocol]protocol{
-	software.Handshake:  {func(context.Context, *session) error { return nil }, false},
-	software.HTTP:       {openHTTP, true},
-	software.SMTP:       {openSMTP, true},
-	software.IMAP:       {imap.open, true},
-	software.POP:        {pop.open, true},
-	software.Sieve:      {sieve.open, true},
-	software.DNS:        {openDNS, true},
-	software.PostgreSQL: {openPostgreSQL, false},
-	software.MySQL:      {openMySQL, false},
-	software.Redis:      {openRedis, false},
-	software.Memcached:  {openMemcached, false},
+	software.Handshake:   {func(context.Context, *session) error { return nil }, false},
+	software.Handshake12: {func(context.Context, *session) error { return nil }, false},
+	software.HTTP:        {openHTTP, true},
+	software.SMTP:        {openSMTP, true},
+	software.IMAP:        {imap.open, true},
+	software.POP:         {pop.open, true},
+	software.Sieve:       {sieve.open, true},
+	software.DNS:         {openDNS, true},
+	software.PostgreSQL:  {openPostgreSQL, false},
+	software.MySQL:       {openMySQL, false},
+	software.Redis:       {openRedis, false},
+	software.Memcached:   {openMemcached, false},
 }
 
 // excuse is an answer that is neither a success nor a failure.
@@ -161,6 +162,9 @@ func (s *session) startTLS(ctx context.Context) error {
 	}
 	if s.Protocol == software.HTTP {
 		config.NextProtos = []string{"h2", "http/1.1"}
+	}
+	if s.Protocol == software.Handshake12 {
+		config.MaxVersion = tls.VersionTLS12
 	}
 	conn := tls.Client(s.conn, config)
 	if err := conn.HandshakeContext(ctx); err != nil {

@@ -4,8 +4,11 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"strings"
+	"syscall"
 
+	"github.com/afloat-project/afloat/internal/base/lazy"
 	"github.com/afloat-project/afloat/internal/base/safefile"
 	"github.com/afloat-project/afloat/internal/model/software"
 )
@@ -17,10 +20,15 @@ const (
 	maxConfigFiles = 1000     // in one directory
 )
 
+var realGroup = lazy.Regexp(`(?m)^Gid:\t(\d{1,10})`)
+
 // Running describes the process for the table of software. Its Read opens only files that no other user can change.
-// For another user's process, they must also be readable by all, because that process chooses the paths.
+// For another user's process, they must also be readable by all or by its group, because that process chooses the paths.
 func (p Process) Running(root string) software.Running {
-	files := configFiles{root: root, onlyPublic: int64(p.UID) != int64(os.Geteuid()), left: maxConfig}
+	files := configFiles{root: root, onlyPublic: int64(p.UID) != int64(os.Geteuid()), left: maxConfig, group: unknownUser}
+	if match := realGroup().FindStringSubmatch(p.file("status")); match != nil {
+		files.group, _ = strconv.ParseUint(match[1], 10, 64) // digits
+	}
 	return software.Running{Program: p.Program, Args: strings.Fields(strings.Join(p.Arguments(), " ")), Read: files.read, Variable: p.variable}
 }
 
@@ -36,6 +44,7 @@ func (p Process) variable(name string) string {
 type configFiles struct {
 	root       string
 	onlyPublic bool
+	group      uint64
 	left       int64 // bytes
 }
 
@@ -81,12 +90,20 @@ func (c *configFiles) mayRead(path string) bool {
 	if err != nil || !info.Mode().IsRegular() {
 		return false
 	}
-	const othersRead, othersSearch = 0o004, 0o001
-	public := info.Mode()&othersRead != 0
+	const read, search = 4, 1
+	public := c.permits(info, read)
 	for public && path != "/" {
 		path = filepath.Dir(path)
 		info, err = os.Stat(path)
-		public = err == nil && info.Mode()&othersSearch != 0
+		public = err == nil && c.permits(info, search)
 	}
 	return public || !c.onlyPublic
+}
+
+// permits reports whether the process has a permission on one of root's files.
+func (c *configFiles) permits(info os.FileInfo, permission os.FileMode) bool {
+	if stat, ok := info.Sys().(*syscall.Stat_t); ok && uint64(stat.Gid) == c.group {
+		permission <<= 3
+	}
+	return info.Mode()&permission != 0
 }

@@ -1,6 +1,7 @@
 package unit
 
 import (
+	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
@@ -9,7 +10,7 @@ import (
 
 func TestWhichConfigurationIsRead(t *testing.T) {
 	root := t.TempDir()
-	for name, mode := range map[string]os.FileMode{"public": 0o644, "secret": 0o600, "writable": 0o666} {
+	for name, mode := range map[string]os.FileMode{"public": 0o644, "secret": 0o640, "writable": 0o666} {
 		if err := os.WriteFile(filepath.Join(root, name), []byte(name), mode); err != nil {
 			t.Fatal(err)
 		}
@@ -20,15 +21,20 @@ func TestWhichConfigurationIsRead(t *testing.T) {
 	own := uint32(os.Geteuid())
 	for _, c := range []struct {
 		uid  uint32
+		gid  int
 		dir  os.FileMode
 		want string
-	}{{own, 0o700, "public secret"}, {own + 1, 0o755, "public"}, {own + 1, 0o700, ""}} {
+	}{{own, 9, 0o700, "public secret"}, {own + 1, 9, 0o755, "public"}, {own + 1, 9, 0o700, ""}, {own + 1, os.Getegid(), 0o750, "public secret"}} {
+		p := Process{UID: c.uid, Dir: t.TempDir()}
+		if err := os.WriteFile(filepath.Join(p.Dir, "status"), fmt.Appendf(nil, "Gid:\t%d\n", c.gid), 0o644); err != nil {
+			t.Fatal(err)
+		}
 		for _, dir := range []string{root, filepath.Dir(root)} {
 			if err := os.Chmod(dir, c.dir); err != nil {
 				t.Fatal(err)
 			}
 		}
-		if texts, ok := (Process{UID: c.uid}).Running(root).Read("/*"); strings.Join(texts, " ") != c.want || ok {
+		if texts, ok := p.Running(root).Read("/*"); strings.Join(texts, " ") != c.want || ok {
 			t.Errorf("%+v: read %q, %t", c, texts, ok)
 		}
 	}

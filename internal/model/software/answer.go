@@ -12,7 +12,7 @@ import (
 
 // Answer is how a program shows on its own sockets that it works. Package answer makes the requests.
 type Answer struct {
-	// Names is a pattern of the process that opens its sockets: its executable, its name, or its script.
+	// Names is a pattern of the process that opens its sockets: its executable, its name, its script or its main class.
 	Names string
 	// Opening describes the requests in the reference.
 	Opening string
@@ -23,19 +23,20 @@ type Answer struct {
 // Protocol is what a socket speaks. It is also the scheme of its URL.
 type Protocol string
 
-// The protocols. Handshake is TLS with nothing after it.
+// The protocols. Handshake is TLS with nothing after it, and Handshake12 the same in version 1.2.
 const (
-	Handshake  Protocol = "tls"
-	HTTP       Protocol = "http"
-	SMTP       Protocol = "smtp"
-	IMAP       Protocol = "imap"
-	POP        Protocol = "pop3"
-	Sieve      Protocol = "sieve"
-	DNS        Protocol = "dns"
-	PostgreSQL Protocol = "postgresql"
-	MySQL      Protocol = "mysql"
-	Redis      Protocol = "redis"
-	Memcached  Protocol = "memcached"
+	Handshake   Protocol = "tls"
+	Handshake12 Protocol = "tls1.2"
+	HTTP        Protocol = "http"
+	SMTP        Protocol = "smtp"
+	IMAP        Protocol = "imap"
+	POP         Protocol = "pop3"
+	Sieve       Protocol = "sieve"
+	DNS         Protocol = "dns"
+	PostgreSQL  Protocol = "postgresql"
+	MySQL       Protocol = "mysql"
+	Redis       Protocol = "redis"
+	Memcached   Protocol = "memcached"
 )
 
 // Socket is an address on which a program listens. The zero value is one that is unknown, or given by a host name.
@@ -89,7 +90,7 @@ var answerPatterns = sync.OnceValue(func() map[string]func() *regexp.Regexp {
 	return patterns
 })
 
-// OfProcess returns the row with an Answer for a process, or the zero value. args is called only for an interpreter.
+// OfProcess returns the row with an Answer for a process, or the zero value. args is called only for an interpreter or for Java.
 func OfProcess(executable, name string, args func() []string) Program {
 	title, _, _ := strings.Cut(name, " ") // as in "gunicorn: master"
 	names := []string{path.Base(executable), strings.TrimSuffix(title, ":")}
@@ -99,6 +100,9 @@ func OfProcess(executable, name string, args func() []string) Program {
 		} else if len(words) > 1 {
 			names = append(names, path.Base(words[1]))
 		}
+	}
+	if names[0] == "java" {
+		names = slices.DeleteFunc(args(), func(arg string) bool { return !strings.Contains(arg, ".") }) // one is its main class
 	}
 	for _, p := range Programs() {
 		if pattern := answerPatterns()[p.Name]; pattern != nil && slices.ContainsFunc(names, pattern().MatchString) {

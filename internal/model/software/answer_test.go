@@ -70,6 +70,9 @@ func TestEndpoints(t *testing.T) {
 		"HAProxy": {"/usr/sbin/haproxy -f /h.cfg", "", files{"/h.cfg": "defaults\n mode http\nfrontend a\n bind :80,:81\n bind :82 accept-proxy\n default_backend b\nbackend b\n server s 127.0.0.1:8000\n" +
 			"listen db\n mode tcp\n bind :5432 ssl\nlisten c\n bind :443 ssl crt x\n http-request track-sc0 src"},
 			"http 127.0.0.1:80 >127.0.0.1:8000; http 127.0.0.1:81 >127.0.0.1:8000; http+tls 127.0.0.1:443 >?"},
+		"Tomcat": {"/opt/jdk/bin/java -Dcatalina.base=/t org.apache.catalina.startup.Bootstrap start", "tcp/[::]:8005 tcp/[::]:8009 tcp/[::]:8080 tcp/[::]:8443", files{
+			"/t/conf/server.xml": `<Server port="8005"><Connector port="8080" redirectPort="8443"/><!-- <Connector port="8080" SSLEnabled="true"/> -->
+			<Connector SSLEnabled="true" port="8443"></Connector><Connector protocol="AJP/1.3" port="8009"/>`}, "http 127.0.0.1:8080; http+tls 127.0.0.1:8443"},
 		"gunicorn": {"/usr/bin/python3.11 /srv/env/bin/gunicorn app", "tcp/0.0.0.0:8000 /run/app.sock", nil, "http 127.0.0.1:8000; http /run/app.sock"},
 		"uvicorn":  {"/usr/bin/python3 -m uvicorn --ssl-certfile=x app", "tcp/[::1]:8000", nil, "http+tls [::1]:8000"},
 

@@ -139,7 +139,10 @@ func apacheSite(address netip.AddrPort, own, shared directives) site {
 	}
 	unknownDefault := shared.has(unread, "use") && s.host() == ""
 	// mod_evasive takes requests for the "/" of several sites for an attack, and runs a command against their address.
-	mayBan := slices.ContainsFunc(shared.named("loadmodule"), func(d directive) bool { return strings.HasPrefix(d.arg(0), "evasive") })
+	// mod_qos refuses with the status 500.
+	mayBan := slices.ContainsFunc(shared.named("loadmodule"), func(d directive) bool {
+		return strings.HasPrefix(d.arg(0), "evasive") || d.arg(0) == "qos_module"
+	})
 	unknownBackends := own.has(unread, "use") || settings.has("jkmount", "proxyremote", "fastcgiexternalserver")
 	if unknownDefault || unknownBackends || mayBan {
 		s.backends = append(s.backends, elsewhere)
@@ -268,6 +271,9 @@ func lighttpdEndpoints(p Running) []Endpoint {
 	var sites []site
 	for _, socket := range p.ports("tcp") {
 		s := site{address: socket.Address, tls: withTLS[socket.Address.Port()], backends: backends}
+		if strings.Contains(config, "evasive.max-conns-per-ip") {
+			s.refusals = []int{403}
+		}
 		sites = append(sites, s)
 		for _, match := range lighttpdHost().FindAllStringSubmatch(config, maxSites) {
 			s.names = match[1:]
@@ -289,6 +295,31 @@ func lighttpdBackends(config string) (all []Socket) {
 		all = append(all, backendOf(match[1]))
 	}
 	return all
+}
+
+var (
+	xmlComment      = lazy.Regexp(`(?s)<!--.*?-->`)
+	tomcatConnector = lazy.Regexp(`<Connector\s[^>]*>`)
+	tomcatPort      = lazy.Regexp(`\sport\s*=\s*["'](\d+)`)
+	tomcatTLS       = lazy.Regexp(`\sSSLEnabled\s*=\s*["']true`)
+)
+
+// tomcatEndpoints leaves out AJP, and the port for a shutdown.
+func tomcatEndpoints(p Running) []Endpoint {
+	known := map[uint16]Endpoint{}
+	for _, arg := range p.Args {
+		base, ok := strings.CutPrefix(arg, "-Dcatalina.base=")
+		if !ok || !path.IsAbs(base) {
+			continue
+		}
+		config := xmlComment().ReplaceAllString(p.text(path.Join(base, "conf/server.xml")), "")
+		for _, connector := range tomcatConnector().FindAllString(config, maxSites) {
+			if port := tomcatPort().FindStringSubmatch(connector); port != nil && !strings.Contains(strings.ToLower(connector), "ajp") {
+				known[portOf(port[1])] = Endpoint{Protocol: HTTP, TLS: tomcatTLS().MatchString(connector), Application: true}
+			}
+		}
+	}
+	return p.onPorts(known)
 }
 
 // haproxyEndpoints counts a frontend that tracks its clients as leading elsewhere: its rules may deny or ban them.

@@ -22,6 +22,7 @@ func Table() []Group {
 				Answer: Answer{`nginx(-debug)?`, "TLS and `GET /` for each site", nginxEndpoints}},
 			{Name: "php-fpm", Network: noQuorum(`php-fpm[0-9.]*|php[0-9.]*-fpm`), Executables: []string{"php-fpm"}, Test: Test{Command: "`php-fpm -t`, unless a script starts it", Checks: phpFPM}},
 			{Name: "Squid", Network: Network{`squid`, NoQuorum, always, "always"}, Executables: []string{"squid"}, Test: Test{Command: "`squid -k parse`", Checks: squid}},
+			{Name: "Tomcat", Answer: Answer{`org\.apache\.catalina\.startup\.Bootstrap`, "TLS and `GET /` for each HTTP connector", tomcatEndpoints}},
 			{Name: "Varnish", Network: noQuorum(`varnishd?`),
 				Answer: Answer{`varnishd`, relaysText, relays}},
 		}},
