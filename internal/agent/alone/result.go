@@ -144,6 +144,9 @@ func (r *runner) takeInstall(result *wire.UpdateResult, last converge.Action, ru
 			return nil, err
 		}
 	}
+	if err := r.takeEarlier(); err != nil {
+		return nil, err
+	}
 	if last.Phase == wire.PhaseApplied && u.Persisted && !u.Undo {
 		r.fail(Broken, "the checks still fail, as they did before the update")
 	}

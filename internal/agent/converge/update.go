@@ -290,10 +290,10 @@ func (t *turn) performStep(u Update) bool {
 		a.Reason = "restarting services"
 	case u.Redoing:
 		a.Reason = "installing the newer packages again, because the old ones have broken the host"
+	case u.Search != nil && len(u.Search.Retest) > 0:
+		a.Reason = "installing " + t.j.Plan.joinedBy(u.Search).Units[u.Search.Retest[0]].name() + " once more, to rule out a coincidence"
 	case u.Undo:
 		a.Reason = "restoring the previous packages"
-	case u.Search != nil && len(u.Search.Retest) > 0:
-		a.Reason = "installing " + t.j.Plan.Units[u.Search.Retest[0]].name() + " once more, to rule out a coincidence"
 	case u.Retrying():
 		a.Reason = fmt.Sprintf("looking for the update at fault (installation %d)", u.Search.Installations)
 	default:

@@ -41,7 +41,8 @@ func (s Search) mayRetest(p *Plan, v Verdict) bool {
 	}
 	holdsData := packages.DataStore(e.Symptom.Unit) || len(v.Units.among(p.dataStores())) > 0
 	safeToRepeat := !holdsData && e.NextTry(0) == verdict.NextRun
-	return s.Confirm && packages.Culprit(v.Code) && safeToRepeat
+	noOtherHostTests := s.Confirm || len(s.own(v.Units)) == 0 // no later order would restart the service for an earlier update
+	return noOtherHostTests && packages.Culprit(v.Code) && safeToRepeat
 }
 
 func (p *Plan) dataStores() Units {

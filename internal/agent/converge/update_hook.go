@@ -26,13 +26,15 @@ func (u Update) LastWork() bool {
 
 // Changes returns what the current trial changes compared with the start of the update, or what an undo takes back.
 func (u Update) Changes() []Work {
-	switch {
-	case u.Search == nil:
+	s := u.Search
+	if s == nil {
 		return u.Work()
-	case u.Undo:
-		return []Work{{Of: u.Of, Undo: true}}
 	}
-	return []Work{{Of: u.Of, Units: u.Search.Want}}
+	own := Work{Of: u.Of, Units: s.own(s.Want)}
+	if u.Undo {
+		own = Work{Of: u.Of, Undo: true}
+	}
+	return append([]Work{own}, s.workOn(u.Of, s.earlier().minus(s.Want), true)...)
 }
 
 // hookFailed goes on without a reboot. An undo is finished, because the host must be able to return to

@@ -150,6 +150,7 @@ func foldUpdate(j Journal, r Record) (Journal, error) {
 	case !u.Undo || u.Restored:
 		j.Installed = afterUndo(j.Installed, Work{Of: u.Of})
 	}
+	j.Installed = afterEarlier(j.Installed, u.Search)
 	if !u.Undo {
 		j.Installed = tail(append(withoutEndedWatches(j.Installed, j.StartTimes.Before+r.Uptime), u.Of), maxInstalled)
 	}

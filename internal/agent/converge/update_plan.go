@@ -94,7 +94,7 @@ func (p *Plan) containing(names []string) Units {
 // WithDependents returns some units, and all that need them directly or indirectly.
 func (p *Plan) WithDependents(units Units) (all Units) {
 	for i, u := range p.Units {
-		if units.has(i) || slices.ContainsFunc(u.Needs, all.has) {
+		if units.has(i) || slices.ContainsFunc(u.Needs, all.has) || slices.ContainsFunc(u.Needs, units.has) { // an Earlier comes after those that need it
 			all = append(all, i)
 		}
 	}
@@ -149,9 +149,9 @@ func (u Update) Work() []Work {
 	case s == nil:
 		return []Work{{Of: u.Of, Undo: u.Undo}}
 	case len(s.unwanted()) > 0:
-		return []Work{{Of: u.Of, Undo: true, Units: s.unwanted()}}
+		return s.workOn(u.Of, s.unwanted(), true)
 	case len(s.missing()) > 0:
-		return []Work{{Of: u.Of, Units: s.missing()}}
+		return s.workOn(u.Of, s.missing(), false)
 	}
 	return nil
 }

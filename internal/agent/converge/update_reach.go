@@ -85,12 +85,15 @@ func (s Search) withoutRelated(p *Plan, v Verdict, hadFullTime bool) Search {
 	}
 	v = v.undecided()
 	v.Units, v.Evidence.Persisted, v.Tests = related.minus(s.Unrelated).minus(s.Fixed), unexplained, nil
+	if unexplained { // undoing them has not helped, and no later run would bring them back at once
+		v.Units = s.own(v.Units)
+	}
 	if len(v.Units) > 0 {
 		others = append(others, v)
 	}
 	s.Rejected, s.Bad, s.Good = others, nil, s.Good.minus(p.WithDependents(v.Units))
 	if unexplained {
-		s.Unexplained, s.Unrelated = append(slices.Clip(s.Unexplained), verdict.Observation{Symptom: symptom, Text: v.Detail}), nil
+		s.Unexplained, s.Unrelated = append(slices.Clip(s.Unexplained), verdict.Observation{Symptom: symptom, Text: WithUnloaded(v.Detail, s.Unloaded)}), nil
 	}
 	if unexplained && s.Symptom == symptom { // the next trials do not follow that service
 		s.Symptom = verdict.Symptom{}

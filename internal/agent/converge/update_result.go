@@ -74,6 +74,7 @@ func (j *Journal) packagesOutcome(o *Observed, phase wire.Phase) (*wire.UpdateRe
 // describeSearch adds the results of the update's search to r.
 func (u Update) describeSearch(p *Plan, r *wire.UpdateResult) {
 	s := u.Search
+	p = p.joinedBy(s)
 	r.LeftOut, r.Installations, r.UnitLog, r.Output = p.leftOut(u.verdicts(p)...), s.Installations, s.UnitLog, s.Output
 }
 
@@ -116,8 +117,16 @@ func (u Update) verdicts(p *Plan) []Verdict {
 	if !u.Undo {
 		rest = rest.minus(s.Have)
 	}
-	all := slices.Clone(s.Rejected)
+	stays := s.earlier().minus(s.undoneEarlier())
+	rest = rest.minus(stays)
+	var rejected []Verdict
 	for _, v := range s.Rejected {
+		if v.Units = v.Units.minus(stays); len(v.Units) > 0 {
+			rejected = append(rejected, v)
+		}
+	}
+	all := slices.Clone(rejected)
+	for _, v := range rejected {
 		if needing := p.WithDependents(v.Units).among(rest); len(needing) > 0 {
 			rest = rest.minus(needing)
 			all = append(all, Verdict{Units: needing, Code: reason.PackageUnresolved, Detail: "needs " + p.Units[v.Units[0]].name() + ", which is left out"})

@@ -59,6 +59,11 @@ type Search struct {
 	Unrelated Units `json:"unrelated,omitempty"`
 	// Unexplained are the symptoms that services have had with unrelated units alone. Later trials ignore those services.
 	Unexplained []verdict.Observation `json:"unexplained,omitempty"`
+	// Earlier are the updates of earlier orders that have joined the search. Their units follow the Own ones of the plan.
+	Earlier []Earlier `json:"earlier,omitempty"`
+	Own     int       `json:"own,omitempty"`
+	// Unloaded is that of the newest Fault that has one.
+	Unloaded string `json:"unloaded,omitempty"`
 }
 
 // Verdict is why some units are left out.
@@ -112,6 +117,10 @@ type Fault struct {
 	// put all old files back nevertheless.
 	Scripts  []string `json:"scripts,omitempty"`
 	Restored bool     `json:"restored,omitempty"`
+	// Earlier are the updates that the service has loaded for the first time, and that can join the search.
+	// Unloaded names the others for people, with the command to try.
+	Earlier  []Earlier `json:"-"`
+	Unloaded string    `json:"-"`
 }
 
 const (
@@ -144,7 +153,7 @@ func (s Search) rejected() (units Units) {
 
 func (s Search) try(units Units) Search {
 	s.Want = units
-	if len(units) > 0 {
+	if len(units) > 0 && !slices.Equal(units, s.earlier()) {
 		s.Installations++
 	}
 	return s
@@ -172,6 +181,7 @@ func (s Search) noting(f Fault) Search {
 	}
 	s.UnitLog = cmp.Or(wire.Plain(f.UnitLog, wire.MaxUpdateLog), s.UnitLog)
 	s.Output = cmp.Or(wire.Plain(f.Output, wire.MaxUpdateLog), s.Output)
+	s.Unloaded = cmp.Or(wire.Line(f.Unloaded, maxCause), s.Unloaded)
 	for _, name := range append([]string{f.Service}, f.Stopped...) {
 		if name != "" && !slices.Contains(s.Services, name) {
 			s.Services = append(slices.Clone(s.Services), name)
@@ -274,10 +284,10 @@ func (s Search) reject(p *Plan, v Verdict) Search {
 	return s.next(p)
 }
 
-// abandon undoes everything.
+// abandon undoes all of the update.
 func (s Search) abandon(v Verdict) Search {
 	s.Verdict, s.Last, s.Retest = v, true, nil
-	return s.try(nil)
+	return s.try(s.fallback())
 }
 
 func (s Search) next(p *Plan) Search {
@@ -307,7 +317,7 @@ func (s Search) toUndo(p *Plan, suspects Units) Units {
 		return lead
 	}
 	late, last := s.spared(p)
-	for _, spared := range []Units{last, late} {
+	for _, spared := range []Units{s.earlier(), last, late} {
 		if others := suspects.minus(spared); len(others) > 0 {
 			suspects = others
 		}

@@ -42,7 +42,9 @@ func (u Update) VerifyWithin(usual time.Duration) time.Duration {
 func (u Update) narrowsDown() bool { return u.Search != nil && u.Cause != "" && !u.withoutSuspects() }
 
 // withoutSuspects reports whether the trial lacks every update that may have caused the failure. The update must have a search.
-func (u Update) withoutSuspects() bool { return u.Undo || u.Search.onlyUnrelated() }
+func (u Update) withoutSuspects() bool {
+	return u.Undo && !u.Search.suspectsEarlier() || u.Search.onlyUnrelated()
+}
 
 // hasShortTrial reports whether the health checks of this trial have less than the usual time.
 func (u Update) hasShortTrial() bool { return u.narrowsDown() && !u.Search.Patient && !u.Search.Last }
@@ -55,7 +57,7 @@ func (u Update) MayHurry() bool {
 // trying begins the next trial of a search.
 func (u Update) trying(s Search, cause string) Update {
 	u.Search, u.Cause = &s, cmp.Or(u.Cause, wire.Line(cause, maxCause))
-	u.TrialState = TrialState{Undo: len(s.Want) == 0}
+	u.TrialState = TrialState{Undo: len(s.own(s.Want)) == 0}
 	return u.to(StepChange)
 }
 
@@ -64,7 +66,7 @@ func (u Update) fail(cause string) Update { return u.abandon(reason.PackageSuspe
 
 func (u Update) abandon(code reason.Code, cause string) Update {
 	cause = wire.Line(cause, maxCause)
-	undoneAll := true
+	undoneAll, unloaded := true, ""
 	switch {
 	case u.Redoing:
 		return u.redoFailed(Fault{})
@@ -77,12 +79,15 @@ func (u Update) abandon(code reason.Code, cause string) Update {
 	case !u.Undo:
 		u.Undo, u.Cause, u.Cuts = true, cause, 0
 		return u.to(StepChange)
+	case u.Search != nil && len(u.Search.fallback().minus(u.Search.Want)) > 0: // the host must not lose earlier fixes in vain
+		return u.trying(u.Search.abandon(Verdict{Code: code, Detail: cause}), cause)
 	case u.Search != nil:
 		undoneAll = len(u.Search.Fixed.minus(u.Search.Good)) == 0
 		s := u.Search.abandon(Verdict{Code: reason.PackageSuspected, Detail: cause})
 		if u.Restored {
 			s.Rejected, s.Verdict.Code = nil, reason.UnhealthyBefore
 		}
+		unloaded, u.Broke = s.Unloaded, WithUnloaded(u.Broke, s.Unloaded)
 		if u.Broke != "" {
 			s.Verdict = Verdict{Code: reason.RuleHostDown, Detail: wire.Down{Symptom: u.Broke, Undo: wire.UndoDidNotHelp}.String()}
 		}
@@ -95,6 +100,9 @@ func (u Update) abandon(code reason.Code, cause string) Update {
 		cause = u.Cause + "; undoing the update did not help: " + cause
 	} else if u.Cause != "" {
 		cause = u.Cause + "; the revert failed too: " + cause
+	}
+	if unloaded != "" {
+		cause = wire.Line(cause, 2*maxCause-len(unloaded)) + "; " + unloaded
 	}
 	u.Cause = cause
 	return u.to(StepFailed)
@@ -115,6 +123,10 @@ func (u Update) trialFailed(p *Plan, code reason.Code, cause string, f Fault) Up
 		return u.fail(cause)
 	}
 	s := u.Search.noting(f)
+	if u.TakesEarlier() {
+		s = s.joining(p, f)
+	}
+	p = p.joinedBy(&s)
 	switch f.Symptom.Code {
 	case verdict.HostTrouble:
 		code = reason.PackageManagerFailed
@@ -127,7 +139,7 @@ func (u Update) trialFailed(p *Plan, code reason.Code, cause string, f Fault) Up
 	switch {
 	case installing && len(s.unwanted()) > 0:
 		return u.undoFailed(p, cause, f)
-	case u.Undo:
+	case u.Undo && !s.suspectsEarlier():
 		return u.fail(cause)
 	case code == reason.PackageNoSpace:
 		return u.abandon(code, cause)
@@ -171,9 +183,10 @@ func (u Update) undoFailed(p *Plan, cause string, f Fault) Update {
 	s := *u.Search
 	stuck := p.containing(f.Scripts).among(s.unwanted())
 	others := p.all().minus(p.WithDependents(stuck))
-	switch alone := len(s.Have.minus(s.unwanted())) == 0; {
+	switch alone := len(s.own(s.Have).minus(s.unwanted())) == 0; {
 	case !alone: // a script may have failed because the culprit is still there, so the trial begins again from the old packages
-		s.Have, s.Dirty = nil, s.Have.plus(s.Dirty)
+		kept := s.Have.among(s.earlier()).minus(s.unwanted())
+		s.Have, s.Dirty = kept, s.Have.plus(s.Dirty).minus(kept)
 		return u.trying(s, cause)
 	case len(stuck) > 0 && (f.Restored || len(others) > 0):
 		return u.trying(s.withoutUndo(p, stuck, cause, f.Restored), cause)
@@ -200,7 +213,7 @@ func (u Update) bootFailed(p *Plan, code reason.Code, cause string) Update {
 	if code == reason.PackageUnhealthy {
 		v.Evidence = verdict.Evidence{Symptom: verdict.Symptom{Code: verdict.BootFailed}, Failures: 1, Isolated: true}
 	}
-	return u.trying(u.Search.reject(p, v), cause)
+	return u.trying(u.Search.reject(p.joinedBy(u.Search), v), cause)
 }
 
 // slowness says how a trial has passed. pastTrial is set if the checks took longer than a short trial may.
@@ -214,8 +227,9 @@ func (u Update) trialPassed(p *Plan, slow slowness, tests []Test) (Update, bool)
 		return u, false
 	}
 	s := *u.Search
+	p = p.joinedBy(&s)
 	s.Entangled = s.Entangled || u.CaughtUp
-	if u.withoutSuspects() && s.mayHaveLackedTime(slow) {
+	if (u.Undo || u.withoutSuspects()) && s.mayHaveLackedTime(slow) {
 		s.Patient, s.Rejected, s.Bad = true, nil, Search{}.stage(p)
 		if slow.warmedUp { // not even the first trial had all its time
 			s.Bad = nil

@@ -192,7 +192,7 @@ func (t *turn) watched() bool {
 
 // brokeLater records a failure in rotation, where the host cannot search.
 func (s Search) brokeLater(p *Plan, cause string, f Fault) Search {
-	inReach := s.Have.minus(p.unrelated(f))
+	inReach := s.own(s.Have).minus(p.unrelated(f))
 	v := Verdict{Units: p.suspects(inReach, f), Code: reason.PackageSuspected, Detail: cause, Evidence: verdict.Evidence{Symptom: f.Symptom, Failures: 1}}
 	switch len(v.Units) {
 	case 0:

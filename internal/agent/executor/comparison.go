@@ -37,6 +37,8 @@ type comparison struct {
 	BrokenSites []signals.Subject `json:"broken_sites,omitempty"`
 	// Touched are the services that the action is expected to restart.
 	Touched []string `json:"touched,omitempty"`
+	// Unloaded has the updates that each service had not loaded.
+	Unloaded map[string]restart.Unloaded `json:"unloaded,omitempty"`
 	// Crashes is nil if the earlier crashes are unknown.
 	Crashes map[string]crashRate `json:"crashes"`
 	// Unhealthy is set if the administrator's checks failed already.
@@ -117,6 +119,7 @@ func (h *Executor) takeComparison(ctx context.Context, nonce string, j *converge
 	c := &comparison{Orders: []string{nonce}, Boot: j.Boot, Touched: touched, taken: time.Now()}
 	var err error
 	var running sync.WaitGroup
+	running.Go(func() { c.Unloaded = h.unloadedBefore(ctx, nonce) })
 	running.Go(func() { c.Crashes = h.crashRates(ctx, touched) })
 	running.Go(func() { c.Signals = h.workingSignals(ctx, touched, h.hands.updating.foreseen.installsOf(nonce)) })
 	if j.Desired.Packages.Set == "" || j.Desired.Packages.Undo { // an installation has waited for these checks to pass

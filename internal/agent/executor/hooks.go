@@ -108,6 +108,7 @@ func (h *Executor) leave(ctx context.Context, ready converge.Ready) (err error) 
 
 // enter takes the next step of the return to rotation.
 func (h *Executor) enter(ctx context.Context) (err error) {
+	h.blockEarlier(&h.Journal.State)
 	if h.hasHooks(drain.ReturnHooks) {
 		if ctx, err = h.drainedFor().Attach(ctx, h.packagesFile(drain.DrainHooks)); err != nil {
 			return err

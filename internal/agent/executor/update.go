@@ -362,7 +362,7 @@ func (h *Executor) stepFault(ctx context.Context, j *converge.Journal, x *conver
 	broken.Code, broken.Output, broken.Owners = reason.PackageUnhealthy, f.Output, append(broken.Owners, f.Owners...)
 	broken.Symptom, broken.Scripts, broken.Restored = down.Observation().Symptom, f.Scripts, f.Restored
 	broken.Tests, broken.Disturbed = h.failedTests(ctx, j, broken.Symptom, true), len(downs.Within(scope.Running)) > 0
-	return broken, fmt.Errorf("%s%w: %w", converge.Unhealthy, down, err)
+	return h.withUnloaded(ctx, j, broken), fmt.Errorf("%s%w: %w", converge.Unhealthy, down, err)
 }
 
 // noteDowns adds to x what has gone down through the update, at the end of a step of the package manager.
@@ -490,5 +490,5 @@ func (h *Executor) probeFault(ctx context.Context, r evidence.Result) (f converg
 			}
 		}
 	}
-	return f
+	return h.withUnloaded(ctx, &h.Journal.State, f)
 }

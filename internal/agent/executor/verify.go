@@ -178,6 +178,8 @@ func (h *Executor) probe(ctx context.Context) {
 	}
 	if j.Update.Active() {
 		h.noteUpdateResult(ctx, r)
+	} else if r.Failed != "" && j.OrderedAction != nil && j.OrderedAction.Action != wire.ActionPackages {
+		r.Failed = h.namingUnloaded(ctx, r.Failed, r.Symptom)
 	}
 	h.hands.seen.probes, h.hands.probed = r.Probes, now
 }

@@ -15,8 +15,8 @@ type UpdateResult struct {
 	Nonce string `json:"nonce,omitempty" since:"2"`
 	// Changed is set while the host has packages that this order installed.
 	Changed bool `json:"changed,omitempty" since:"2"`
-	// LeftOut is each of the set's Packages that the order has not left installed. For an undo,
-	// it is the packages that stay, with the code reason.NoWayBack.
+	// LeftOut is each of the set's Packages that the order has not left installed, and each earlier update
+	// that its search has taken back. For an undo, it is the packages that stay, with the code reason.NoWayBack.
 	LeftOut []packages.LeftOut `json:"left_out,omitempty" since:"2"`
 	// Persisted is set for an undo or a repair after which health checks still failed. If only the policy's did, the order has succeeded.
 	Persisted bool `json:"persisted,omitempty" since:"2"`
