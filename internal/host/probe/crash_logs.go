@@ -27,7 +27,7 @@ var reporters = []reporter{
 	{program: `/nginx[^/]*$`, line: `(?:[0-9/]+ [0-9:]+ )?\[alert\] [0-9#]+: [a-z ]+ process [0-9]+ exited on signal (?:4|6|7|8|11)\b`},
 	{program: `python[0-9.]*$`, command: "gunicorn",
 		line: `(?:\[[^]]*\] ){2,4}Worker (?:\(pid:[0-9]+\) was sent (?:SIG(?:SEGV|ABRT|BUS|ILL|FPE)|code 13[24569]\b)|with pid [0-9]+ was terminated due to signal (?:4|7|8|11)\b)`},
-	{program: `/php-fpm[0-9.]*$`, line: `(?:\[[^]]*\] )?WARNING: \[pool [^]]*\] child [0-9]+ exited on signal (?:4|6|7|8|11) `},
+	{program: `/php-fpm[0-9.]*$`, line: `(?:\[[^]]*\] )?(?:WARNING:|\[WARNING\]) \[pool [^]]*\] child [0-9]+ exited on signal (?:4|6|7|8|11) `},
 	{program: `/(apache2|httpd)$`, line: `(?:\[[^]]*\] ){2,3}AH0005[12]: child pid [0-9]+ exit signal `},
 	{program: `/postfix/(sbin/)?master$`, line: `warning: process [^ ]+ pid [0-9]+ killed by signal (?:4|6|7|8|11)$`},
 }

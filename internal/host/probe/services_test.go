@@ -150,6 +150,7 @@ func TestLinesThatTellOfACrash(t *testing.T) {
 		"[2026-12-30 11:45:28 +0000] [7] [ERROR] Worker (pid:9) was sent SIGSEGV!":                                    true,
 		"[2026-12-30 11:45:28 +0000] [7] [WARNING] Worker with pid 9 was terminated due to signal 11":                 true,
 		"[30-Dec-2026 11:45:28] WARNING: [pool www] child 9 exited on signal 11 (SIGSEGV) after 2 seconds from start": true,
+		"[WARNING] [pool www] child 2951 exited on signal 11 (SIGSEGV) after 2 seconds from start":                    true,
 		"2026/12/30 11:45:28 [alert] 7#7: worker process 9 exited on signal 9":                                        false,
 		"[2026-12-30 11:45:28 +0000] [7] [ERROR] Worker (pid:9) was sent code 139!":                                   true,
 		"run: line 3:   812 Floating point exceptionworker":                                                           true,
