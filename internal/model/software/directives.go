@@ -164,9 +164,17 @@ func splitNginx(text string, emit func([]string, ending)) {
 			emit(words, ending(i))
 			words = nil
 		} else if !strings.HasPrefix(word, "#") {
-			words = append(words, strings.Trim(word, `"'`))
+			words = append(words, unquoted(word))
 		}
 	}
+}
+
+// unquoted removes one pair of quotes. The format of a log has further ones inside it.
+func unquoted(word string) string {
+	if last := len(word) - 1; last > 0 && word[0] == word[last] && strings.Contains(`"'`, word[:1]) {
+		return word[1:last]
+	}
+	return word
 }
 
 var lineWords = lazy.Regexp(`"(?:\\.|[^"\\])*"|\S+`)
@@ -177,7 +185,7 @@ func wordsOf(line string) (words []string) {
 		if strings.HasPrefix(word, "#") {
 			break
 		}
-		words = append(words, strings.Trim(word, `"`))
+		words = append(words, unquoted(word))
 	}
 	return words
 }

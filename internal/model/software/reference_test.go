@@ -37,7 +37,7 @@ func (p Program) row() string {
 	if answer != "" {
 		answer += ": `" + strings.ReplaceAll(p.Answer.Names, "|", `\|`) + "`"
 	}
-	return fmt.Sprintf("| %s | %s | %s | %s | %s | %s |\n", p.Name, p.Test.Command, answer, cmp.Or(renewal, "restart"), p.Store.Rule, known)
+	return fmt.Sprintf("| %s | %s | %s | %s | %s | %s | %s |\n", p.Name, p.Test.Command, answer, p.Logs.Has, cmp.Or(renewal, "restart"), p.Store.Rule, known)
 }
 
 func TestReference(t *testing.T) {
@@ -49,7 +49,7 @@ func TestReference(t *testing.T) {
 	var want strings.Builder
 	want.WriteString(introduction + tablesBegin)
 	for _, g := range Table() {
-		fmt.Fprintf(&want, "\n## %s\n\n| program | configuration test | answer | new code by | series of its data | on the network |\n|---|---|---|---|---|---|\n", g.Name)
+		fmt.Fprintf(&want, "\n## %s\n\n| program | configuration test | answer | logs | new code by | series of its data | on the network |\n|---|---|---|---|---|---|---|\n", g.Name)
 		for _, p := range g.Programs {
 			want.WriteString(p.row())
 		}

@@ -26,6 +26,7 @@ type Program struct {
 	Store   Store
 	Network Network
 	Answer  Answer
+	Logs    Logs
 }
 
 // Group is the programs of one purpose.
