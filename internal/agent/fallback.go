@@ -134,7 +134,7 @@ func (a *Agent) mailRun(ctx context.Context, run *alone.Run) {
 	}
 	s := a.o.Settings
 	to := notice.Host{Root: "/", Name: s.Hostname(), Mail: s.Standalone.Mail, MailOn: s.Standalone.MailOn, Outside: a.o.Outside}
-	result := notice.Run{Failed: run.Outcome.ExitCode() != 0, Changed: run.Changed(),
+	result := notice.Run{Failed: run.Outcome.ExitCode() != 0, Changed: run.Changed(), Hints: len(run.Hints), NewHint: run.NewHint,
 		Summary: fmt.Sprintf("Result of the %s without the server: %s.", run.Kind, run.Outcome), Details: "For details, run: sudo afloat-agent history"}
 	if err := to.SendMail(ctx, result); err != nil {
 		a.o.Log.Warn("cannot mail the result of the local update", "err", err)

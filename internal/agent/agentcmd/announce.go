@@ -10,6 +10,7 @@ import (
 
 	"github.com/afloat-project/afloat/internal/agent"
 	"github.com/afloat-project/afloat/internal/agent/alone"
+	"github.com/afloat-project/afloat/internal/agent/hints"
 	"github.com/afloat-project/afloat/internal/agent/notice"
 	"github.com/afloat-project/afloat/internal/base/humanize"
 )
@@ -37,7 +38,11 @@ func (c *commands) drift(ctx context.Context) []string {
 // noticeOf describes a run. A reboot or an undo keeps what the last full run has found, which may be nil.
 func noticeOf(run, lastFull *alone.Run) notice.Run {
 	n := notice.Run{Failed: run.Outcome.ExitCode() != 0, Changed: run.Changed(), Summary: run.Summary(), Details: run.Details() + run.NextSteps(),
-		Blocked: len(run.Blocked) + len(run.Skipped), RebootDue: len(run.RebootFor) > 0, Warnings: len(run.Warnings)}
+		Blocked: len(run.Blocked) + len(run.Skipped), RebootDue: len(run.RebootFor) > 0, Warnings: len(run.Warnings), NewHint: run.NewHint}
+	if len(run.Hints) > 0 {
+		h := run.Hints[0]
+		n.Hints, n.Hint = len(run.Hints), fmt.Sprintf("%s\nSuspected: %s. To undo the likeliest, run: sudo %s", h.Public(), h.Suspected(), hints.Likeliest(h))
+	}
 	if lastFull != nil && lastFull.ID != run.ID {
 		earlier := noticeOf(lastFull, nil)
 		n.Unresolved, n.Blocked, n.Warnings = earlier.Failed, n.Blocked+earlier.Blocked, earlier.Warnings

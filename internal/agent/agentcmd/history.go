@@ -12,6 +12,7 @@ import (
 
 	"github.com/afloat-project/afloat/internal/agent"
 	"github.com/afloat-project/afloat/internal/agent/alone"
+	"github.com/afloat-project/afloat/internal/agent/hints"
 	"github.com/afloat-project/afloat/internal/base/humanize"
 	"github.com/afloat-project/afloat/internal/base/nearest"
 	"github.com/afloat-project/afloat/internal/base/output"
@@ -136,6 +137,11 @@ func printPackages(row func(name, value string), s *agent.PackageStatus, now tim
 	}
 	if r := s.Open; r != nil {
 		row("unfinished "+string(r.Kind), "started "+humanize.Ago(r.Started, now)+`; if it is not running, run "afloat-agent update --resume"`)
+	}
+	for _, h := range s.Hints {
+		row("hint", h.String())
+		row("new errors", strings.ReplaceAll(h.Errors, "\n", "; "))
+		row("suspected by it", h.Suspected()+"; to undo the likeliest, run \""+hints.Likeliest(h)+`"`)
 	}
 	for _, b := range s.Blocks {
 		name := "blocked"

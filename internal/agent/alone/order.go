@@ -106,6 +106,7 @@ func (r *runner) workOff(ctx context.Context) error {
 			return err
 		}
 		r.noteLasting(ctx, o)
+		r.lookAtHints(ctx) // the journal forgets the order when the run ends
 		r.run.Queue = append(next, r.run.Queue[1:]...)
 	}
 }

@@ -11,6 +11,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/afloat-project/afloat/internal/agent/hints"
 	"github.com/afloat-project/afloat/internal/agent/update"
 	"github.com/afloat-project/afloat/internal/base/humanize"
 	"github.com/afloat-project/afloat/internal/model/packages"
@@ -84,6 +85,11 @@ type Run struct {
 	Restarted  []string `json:"restarted,omitempty"`
 	// Seen is what the signals showed when the health checks last passed.
 	Seen signals.Seen `json:"seen,omitzero"`
+	// Hints are the host's current ones, also about earlier updates. NewHint is set if the run before lacked one of them.
+	Hints   []hints.Hint `json:"hints,omitempty"`
+	NewHint bool         `json:"new_hint,omitempty"`
+	// UncheckedLogs describes the logs from which no hint can come.
+	UncheckedLogs []string `json:"unchecked_logs,omitempty"`
 	// Downtime has the services that were down. It does not cover a reboot.
 	Downtime []restart.Outage `json:"downtime,omitempty"`
 	// Stale are the services that the run has left with old code. StaleBefore are the others that run old code.
@@ -148,6 +154,7 @@ func (r *Run) Summary() string {
 	add(r.Outcome == Rebooting, "the run continues after the boot")
 	add(r.Error != "", r.shortError())
 	add(len(parts) == 0, "nothing to install")
+	add(len(r.Hints) > 0, humanize.Count(len(r.Hints), "hint")+" of a regression")
 	add(len(r.oldCode()) > 0, "old code in "+humanize.List(r.oldCode(), 3, len(r.oldCode())))
 	add(len(r.Skipped) > 0, "skipped "+humanize.Count(len(r.Skipped), "blocked package"))
 	return strings.Join(parts, "; ")

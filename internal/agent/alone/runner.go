@@ -270,6 +270,7 @@ func (r *runner) close(ctx context.Context) error {
 	if err := read(r.State, runsFile, &history); err != nil {
 		return err
 	}
+	r.takeHints(ctx, history.Last)
 	run.Seq = max(cmp.Or(history.Last, &Run{}).Seq+1, run.Ended.UnixMilli())
 	history.add(*run)
 	if r.run.Full {

@@ -10,6 +10,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/afloat-project/afloat/internal/agent/hints"
 	"github.com/afloat-project/afloat/internal/agent/update"
 	"github.com/afloat-project/afloat/internal/base/durable"
 	"github.com/afloat-project/afloat/internal/base/safefile"
@@ -46,6 +47,8 @@ type History struct {
 type State struct {
 	History
 	Blocks []update.Block `json:"blocked,omitempty"`
+	// Hints are the current ones.
+	Hints []hints.Hint `json:"hints,omitempty"`
 	// Open is the run that is in progress or was interrupted, or nil.
 	Open *Run `json:"open,omitempty"`
 	// NextKernel is the kernel that the next boot tries once, or "".
@@ -58,6 +61,8 @@ func Load(dir string) (s State, err error) {
 	var trial kernelTrial
 	s.Blocks, err = update.ReadBlocks(dir)
 	err = errors.Join(err, read(dir, runsFile, &s.History), read(dir, openFile, &open), read(dir, kernelFile, &trial))
+	ledger, _ := hints.Load(dir) // the next look replaces a damaged one
+	s.Hints = ledger.Hints
 	if s.NextKernel = trial.Kernel; open.ID != "" {
 		s.Open = &open.Run
 	}
@@ -108,7 +113,7 @@ func (h *History) add(r Run) {
 	if h.Last = &r; r.Kind != KindUndo {
 		h.Updated = r.Started
 	}
-	if r.Outcome == Unchanged {
+	if r.Outcome == Unchanged && !r.NewHint {
 		return
 	}
 	if n := len(h.Runs) - 1; n >= 0 {

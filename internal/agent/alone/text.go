@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/afloat-project/afloat/internal/agent/hints"
 	"github.com/afloat-project/afloat/internal/agent/update"
 	"github.com/afloat-project/afloat/internal/base/humanize"
 	"github.com/afloat-project/afloat/internal/base/reason"
@@ -169,6 +170,8 @@ func (r *Run) Details() string {
 	p.list("Seen to work", r.Seen.Lines())
 	p.list("Restarted, and no built-in check knows whether it works", r.Seen.Unchecked)
 	p.list("Restarted without its configuration test, which gave no result", r.Seen.Untested)
+	p.list("Worked before an update, and now fails (hints; nothing was undone for them)", hints.Lines(r.Hints))
+	p.list("Logs that are not checked", r.UncheckedLogs)
 	p.list("Down", down)
 	p.list("Still running old code", append(staleLines(withoutRebootReasons(r.Stale, r.RebootFor)), r.StaleBefore...))
 	p.list("Running old code of the host until you stop and start them", r.StaleWorkloads.Lines())
@@ -187,6 +190,7 @@ func (r *Run) Details() string {
 func (r *Run) NextSteps() string {
 	var p page
 	p.line(r.Unselected > 0, unselected(r.Unselected))
+	p.list("If an update has caused a hint, undo it. The likeliest comes first", hints.Commands(r.Hints...))
 	blocked := slices.ContainsFunc(r.Blocked, func(b update.Block) bool { return !b.Due() })
 	p.line(blocked || len(r.Skipped) > 0, `To try a blocked version again, run "afloat-agent unblock PACKAGE".`)
 	p.line(len(r.Outside) > 0, `afloat does not start what a job may have stopped. If an update is the cause, run "afloat-agent undo PACKAGE".`)

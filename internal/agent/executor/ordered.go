@@ -326,6 +326,7 @@ func (h *Executor) prepare(ctx context.Context, a converge.Action) {
 // Rest waits for what goes on beside the agent's steps.
 func (h *Executor) Rest() {
 	h.hands.afterRevert.running.Wait()
+	h.hands.updating.watch.hints.rest()
 	if running := h.hands.updating.watch.running; running != nil {
 		<-running
 	}
@@ -349,6 +350,9 @@ func (h *Executor) getReady(ctx context.Context, a converge.Action, j *converge.
 	if a.Does == wire.ActionPackages {
 		r.Update, like, err = h.prepareUpdate(ctx, a, j, out)
 		r.Fault = err != nil
+		if installs := !a.Update.Order.Undo && !r.Update.Nothing; installs && err == nil {
+			h.prepareHints(ctx, a.Nonce, j, out)
+		}
 	} else if prepare := handlerOf(a.Does).prepare; prepare != nil {
 		r.Run, err = prepare(h, ctx, a, halted)
 	}

@@ -28,6 +28,7 @@ type updateWatch struct {
 	running chan watchRound // takes the result of the current round; nil between rounds
 	// next is the time of the next round, and nextFull that of the next one with all checks.
 	next, nextFull time.Time
+	hints          hintWatch
 }
 
 // watchState is what the rounds have found. Each round works on a copy.
@@ -93,6 +94,7 @@ func (h *Executor) watchUpdate(ctx context.Context) {
 		w.Watch, w.exits = w.Interrupted(), nil
 	}
 	h.showTroubles()
+	h.watchHints(ctx, now, inRotation)
 	watches := inRotation && len(sets) > 0
 	due := w.running == nil && time.Now().After(w.next)
 	if !watches || !due {

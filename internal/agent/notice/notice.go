@@ -31,6 +31,10 @@ type Run struct {
 	// Unresolved is set if an earlier update has failed, and this run has not tried it again. It causes no mail.
 	Unresolved bool
 	Warnings   int
+	// Hints counts the host's hints, and Hint describes the first for all users. A NewHint is mailed like a failure.
+	Hints   int
+	Hint    string
+	NewHint bool
 }
 
 // LoginMessage is the file that pam_motd shows. It is in /etc, so that it outlasts a reboot.
@@ -105,7 +109,7 @@ func number(b bool) int64 {
 	return 0
 }
 
-// writeLoginMessage names no package and quotes no log, because every user can read it.
+// writeLoginMessage quotes no log, and names a package only in a hint, because every user can read it.
 func (h Host) writeLoginMessage(r Run, now time.Time) error {
 	var problems []string
 	if r.Failed || r.Unresolved {
@@ -117,6 +121,10 @@ func (h Host) writeLoginMessage(r Run, now time.Time) error {
 	if r.Warnings > 0 {
 		problems = append(problems, fmt.Sprintf("warnings: %d", r.Warnings))
 	}
+	hint := ""
+	if r.Hints > 0 {
+		problems, hint = append(problems, fmt.Sprintf("hints of a regression: %d", r.Hints)), r.Hint+"\n"
+	}
 	outlastsBoot := len(problems) > 0
 	if r.RebootDue {
 		problems = append(problems, "a reboot is needed")
@@ -125,7 +133,7 @@ func (h Host) writeLoginMessage(r Run, now time.Time) error {
 	if len(problems) == 0 {
 		return err
 	}
-	text := fmt.Appendf(nil, "\nafloat (%s): %s.\nFor details, run: sudo afloat-agent status\n", now.Format("2006-01-02 15:04"), strings.Join(problems, "; "))
+	text := fmt.Appendf(nil, "\nafloat (%s): %s.\n%sFor details, run: sudo afloat-agent status\n", now.Format("2006-01-02 15:04"), strings.Join(problems, "; "), hint)
 	if outlastsBoot && h.write(LoginMessage, text) == nil {
 		return err
 	}
@@ -143,9 +151,9 @@ func (h Host) write(name string, text []byte) error {
 func (h Host) wantsMail(r Run) bool {
 	switch h.MailOn {
 	case standalone.MailOnFailure:
-		return r.Failed
+		return r.Failed || r.NewHint
 	case standalone.MailOnChange:
-		return r.Failed || r.Changed
+		return r.Failed || r.NewHint || r.Changed
 	}
 	return h.MailOn == standalone.MailAlways
 }
@@ -170,6 +178,8 @@ func (h Host) SendMail(ctx context.Context, r Run) error {
 	verdict := "succeeded"
 	if r.Failed {
 		verdict = "FAILED"
+	} else if r.Hints > 0 {
+		verdict = "may have broken something"
 	}
 	subject := fmt.Sprintf("afloat: update %s on %s", verdict, h.Name)
 	// Some versions of mail take a line that starts with a tilde as a command, and logs may contain one.

@@ -72,3 +72,15 @@ func TestLoginMessageInRun(t *testing.T) {
 		}
 	}
 }
+
+func TestOnlyANewHintIsMailed(t *testing.T) {
+	h := Host{Root: t.TempDir(), MailOn: standalone.MailOnFailure}
+	known := Run{Hints: 1, Hint: "job (backup.service): 1 run failed"}
+	if h.wantsMail(known) || !h.wantsMail(Run{Hints: 1, NewHint: true}) {
+		t.Error("want a mail for the new hint alone")
+	}
+	err := h.Announce(t.Context(), known, time.Now())
+	if text, _ := os.ReadFile(filepath.Join(h.Root, LoginMessage)); err != nil || !strings.Contains(string(text), "hints of a regression: 1.\n"+known.Hint+"\n") {
+		t.Errorf("the login message is %q (%v)", text, err)
+	}
+}
