@@ -174,7 +174,9 @@ func (s Source) accessParser() (parser, error) {
 		if isOutcome := fails || code/100 == 2; !isOutcome || bytes.HasPrefix(v[agent], []byte(ownAgent)) {
 			return e, false, true
 		}
-		if e = (signals.Event{Subject: signals.Subject{Kind: signals.Requests, Unit: s.Unit, Name: s.nameOf(v)}, At: at}); fails {
+		name, account := s.nameOf(v)
+		e = signals.Event{Subject: signals.Subject{Kind: signals.Requests, Unit: s.Unit, Name: name}, Client: signals.Client{User: account, From: account}, At: at}
+		if fails {
 			e.Outcome, e.Cause = signals.Failed, "status "+string(v[status])
 		}
 		if sharesPath := len(s.Sites) > 1 && s.siteOf(v[host]) == ""; sharesPath {
@@ -197,22 +199,22 @@ func (s Source) siteOf(logged []byte) string {
 	return ""
 }
 
-// nameOf returns a name such as "GET shop.example/cart", or "" for a request that has none.
-func (s Source) nameOf(v [fields][]byte) string {
+// nameOf returns a name such as "GET shop.example/cart", or "" for a request that has none. account is that of appendPath.
+func (s Source) nameOf(v [fields][]byte) (_, account string) {
 	verb, path := v[method], v[target]
 	if len(v[request]) > 0 {
 		verb, path, _ = bytes.Cut(v[request], []byte(" "))
 	}
 	knownVerb := len(verb) == 0 || slices.Contains(methods, string(verb))
 	if !knownVerb || !bytes.HasPrefix(path, []byte("/")) {
-		return ""
+		return "", ""
 	}
 	name := make([]byte, 0, maxName)
 	if len(verb) > 0 {
 		name = append(append(name, verb...), ' ')
 	}
-	name = appendPath(append(name, s.siteOf(v[host])...), path)
-	return string(name[:min(len(name), maxName)])
+	name, account = appendPath(append(name, s.siteOf(v[host])...), path)
+	return string(name[:min(len(name), maxName)]), account
 }
 
 const (
@@ -225,8 +227,9 @@ const (
 var accounts = []string{"u", "user", "users", "profile", "profiles", "people", "member", "members", "author", "files", "principals", "calendars", "addressbooks"}
 
 // appendPath leaves out the query, and writes * for a segment that may be an ID, a token or a user's name.
-// That keeps those on the host, and counts the pages of one kind together.
-func appendPath(name, path []byte) []byte {
+// That keeps those on the host, and counts the pages of one kind together. account is a word that it has
+// taken for a user's name. That may also be a page, as in /user/login, so each is counted by itself.
+func appendPath(name, path []byte) (_ []byte, account string) {
 	if end := bytes.IndexAny(path, " ?#;&"); end >= 0 {
 		path = path[:end]
 	}
@@ -236,12 +239,14 @@ func appendPath(name, path []byte) []byte {
 			break
 		}
 		isAccount := len(segment) > 0 && slices.Contains(accounts, string(previous))
-		if previous = segment; isAccount || !isWord(segment) {
+		if previous = segment; !isWord(segment) {
 			segment = []byte("*")
+		} else if isAccount {
+			account, segment = string(segment), []byte("*")
 		}
 		name = append(append(name, '/'), segment...)
 	}
-	return name
+	return name, account
 }
 
 // isWord reports whether a segment is a plain name, such as "cart.php" or "v2".
@@ -256,5 +261,5 @@ func isWord(segment []byte) bool {
 		}
 	}
 	isNumber := digits > 0 && digits == len(segment)
-	return !isNumber && digits <= 2 && len(segment) <= maxWord
+	return !isNumber && digits <= 3 && len(segment) <= maxWord
 }

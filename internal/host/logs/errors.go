@@ -28,9 +28,13 @@ const (
 
 var errorWords = []string{"error", "fatal", "panic", "exception", "[crit", ":crit", "[alert", "[emerg", "segfault", "exited on signal", "exit signal", "failed", "cannot", "not found"}
 
+// clientWords mark what a web server logs about a request that it refuses. Such a line has the client's own text.
+var clientWords = []string{`open() "`, "file does not exist", "not found or unable to stat", "is forbidden", "access forbidden", "client denied", "limiting "}
+
 func isError(line string) bool {
 	lower := strings.ToLower(line)
-	return slices.ContainsFunc(errorWords, func(word string) bool { return strings.Contains(lower, word) })
+	has := func(word string) bool { return strings.Contains(lower, word) }
+	return slices.ContainsFunc(errorWords, has) && !slices.ContainsFunc(clientWords, has)
 }
 
 // masks take out of a line what differs between two of one kind, and what tells of a client. They apply in this order.

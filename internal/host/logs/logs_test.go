@@ -42,7 +42,7 @@ func TestAccessLines(t *testing.T) {
 	for request, want := range map[string]string{
 		`"GET /cart.php?token=x HTTP/1.1" 200 5 "-" "curl"`:                "+GET a.test/cart.php",
 		`"POST /api/v2/items/17/ HTTP/2.0" 502 5 "-" "curl"`:               "-POST a.test/api/v2/items/*/",
-		`"GET /users/alice/~bob/c@d.test/a%3Fb;id=1 HTTP/1.1" 500 5 "" ""`: "-GET a.test/users/*/*/*/*",
+		`"GET /users/alice/~bob/c@d.test/a%3Fb;id=1 HTTP/1.1" 500 5 "" ""`: "-GET a.test/users/*/*/*/* alice alice",
 		`"GET /reset/a1b2c3d4 HTTP/1.1" 200 5 "-" "curl"`:                  "+GET a.test/reset/*",
 		`"GET / HTTP/1.1" 200 5 "-" "\x22 500 0 \x22"`:                     "+GET a.test/",
 		`"GET / HTTP/1.1" 503 5 "-" "curl"`:                                "",
@@ -218,7 +218,7 @@ func TestNewErrors(t *testing.T) {
 	add(t, path, "2027/01/04 11:00:00 [error] 7#7: *1 no such file\n")
 	r, sources := new(fakeJournal).reader(), []Source{{Log: software.Log{Format: software.SiteErrors, File: path}}}
 	r.Baseline(t.Context(), sources)
-	add(t, path, "2027/01/04 12:00:00 [error] 88#88: *22 no such file\nnotice: started\nError 1 in /usr/lib/x.py\nError 2 in /usr/lib/x.py\n")
+	add(t, path, "2027/01/04 12:00:00 [error] 88#88: *22 no such file\nnotice: started\n[error] open() \"/srv/alice\" failed\nError 1 in /usr/lib/x.py\nError 2 in /usr/lib/x.py\n")
 	found := r.NewErrors(t.Context(), sources, signals.Subject{Kind: signals.Requests}, noon)
 	if !slices.Equal(found.Kinds, []string{"Error 1 in /usr/lib/x.py"}) || !slices.Equal(found.Files, []string{"/usr/lib/x.py"}) {
 		t.Errorf("found: %+v", found)

@@ -76,7 +76,7 @@ func (all Tallies) ofFindings() (failing Tallies) {
 	return failing
 }
 
-// finding compares the tallies of one subject. A request or a job has one, with the user "".
+// finding compares the tallies of one subject. A job has one, with the user "", and so do most paths.
 func (all Tallies) finding() (Finding, bool) {
 	passing, failing := map[string]bool{}, map[string]bool{}
 	for _, t := range all.Where(Tally.works) {
@@ -119,7 +119,7 @@ func (t Tally) describe(failingUsers, passingUsers int) string {
 		return text + fmt.Sprintf(", and one of the sites with this path no longer answers; all %d passed before", t.Before.Passed)
 	}
 	text += fmt.Sprintf(" and none passed; %d passed before", t.Before.Passed)
-	if passingUsers > 0 {
+	if t.Kind == Logins && passingUsers > 0 {
 		text += "; " + humanize.Count(passingUsers, "other user") + " can log in"
 	}
 	return text

@@ -20,6 +20,7 @@ const (
 )
 
 // Client is who has logged in, or tried to. It stays on the host. A log may omit one of its fields.
+// For a request, both are the part of its path that may be a user's name.
 type Client struct {
 	User string `json:"user,omitempty"`
 	From string `json:"from,omitempty"`

@@ -104,6 +104,9 @@ func nginxLogs(p Running) []Log {
 		if !server.block.has("access_log") {
 			targets = append(targets, http.named("access_log")...)
 		}
+		if inherits := !server.block.has("access_log") && !http.has("access_log"); inherits && path.Dir(p.Program) == "/usr/sbin" {
+			targets = append(targets, directive{args: []string{"/var/log/nginx/access.log"}}) // the default of distributions' builds
+		}
 		name := site{names: server.block.last("server_name").args}.host()
 		refusals := nginxRefusals(slices.Concat(http.deep("server", "upstream"), settings))
 		for _, d := range targets {
@@ -157,11 +160,27 @@ func apacheLogs(p Running) []Log {
 	return all
 }
 
+const lighttpdLayout = `%h %V %u %t "%r" %>s %b "%{Referer}i" "%{User-Agent}i"`
+
+// lighttpdLogs reads the usual files, and knows one access log. The server has dropped its privileges, so its options do not count.
+func lighttpdLogs(p Running) []Log {
+	config := p.text("/etc/lighttpd/lighttpd.conf", "/etc/lighttpd/conf-enabled/*.conf")
+	sites := []string{""}
+	for _, match := range lighttpdHost().FindAllStringSubmatch(config, maxSites) {
+		sites = append(sites, strings.ToLower(match[1]))
+	}
+	layout := cmp.Or(strings.ReplaceAll(settingIn(config, "accesslog.format"), `\"`, `"`), lighttpdLayout)
+	var all logFiles
+	all.add(Log{Format: ApacheAccess, File: settingIn(config, "accesslog.filename"), Layout: layout, Sites: slices.Compact(slices.Sorted(slices.Values(sites)))})
+	all.add(Log{Format: SiteErrors, File: settingIn(config, "server.errorlog")})
+	return all
+}
+
 // settingIn returns the last value of a setting in a text with lines such as "name = value", or "".
 func settingIn(text, name string) (value string) {
 	for line := range strings.Lines(text) {
 		if key, rest, _ := strings.Cut(line, "="); strings.TrimSpace(key) == name {
-			value = strings.Trim(rest, " \t\r\n\"")
+			value = unquoted(strings.TrimSpace(rest))
 		}
 	}
 	return value

@@ -37,6 +37,8 @@ func TestLogs(t *testing.T) {
 			{Format: ApacheAccess, File: "/l/a", Layout: apacheCombined, Sites: []string{"a.test"}},
 			{Format: SiteErrors, File: "/l/error"},
 			{Format: ApacheAccess, File: "/root/logs/other", Layout: "%v %r %s", Sites: []string{""}}}},
+		"lighttpd": {"/usr/sbin/lighttpd", nil, map[string]string{"/etc/lighttpd/conf-enabled/*.conf": `accesslog.filename = "/l/a"`},
+			[]Log{{Format: ApacheAccess, File: "/l/a", Layout: lighttpdLayout, Sites: []string{""}}}},
 		"php-fpm": {"/usr/sbin/php-fpm8.2", []string{"php-fpm:", "master", "process", "(/etc/fpm.conf)"},
 			map[string]string{"/etc/fpm.conf": ";error_log = /l/no\nerror_log = /l/fpm\n"}, []Log{{Format: SiteErrors, File: "/l/fpm"}}},
 		"sshd":            {"/usr/sbin/sshd", nil, nil, []Log{{Format: SSHLogins, Identifiers: []string{"sshd", "sshd-session"}}}},
