@@ -174,6 +174,9 @@ bench-call: setup build bench-applier ## Count the instructions that a live patc
 bench-idle: setup build ## Compare the idle agent's processor time and memory with the node exporter's
 	$(GO) run ./tools/bench/idle
 
+bench-logs: ## Check that a log of 5 GB, which grows by 10,000 lines a second, adds at most 2 processor-seconds and 20 MB to a run (2 GB of disk)
+	@$(call benchmark,internal/agent/hints,LargeLog) | $(figures)
+
 bench-reboot: setup packages ## Compare a host's time out of rotation for a reboot with a bare reboot, ROUNDS times (root)
 	@AFLOAT_SUITE=drain-time AFLOAT_ROUNDS=$(ROUNDS) $(call run,test/full,TestDrainTime,60m) -v | $(figures)
 

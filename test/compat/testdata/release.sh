@@ -12,7 +12,7 @@ formats=(
   agent_history:agent-history-1 agent_lone:lone-patches-1 agent_machine:machine-1 alone_runs:alone-1
   boot_container:container-boot-1 client_contact:contact-1 disk_fields:journal-fields-4 drain:rotation exchange:exchange
   executor_comparison:comparison-1 executor_reboot:reboot-attempt executor_troubles:troubles-1 guard:trial-1
-  journal_search:journal-4 takeover_files:takeover-1 update_transaction:transaction-1 update_unmerged:unmerged-1
+  hints_ledger:hints-1 journal_search:journal-4 takeover_files:takeover-1 update_transaction:transaction-1 update_unmerged:unmerged-1
   # The server and the protocol
   files:files hosthistory_files:changes-1 notify_heard:notifier-1 protocol_checks:protocol-6 registry:registry-1
   replace:replace reports_fields:exposure-fields-2 shard_packages:shard-packages-1 signed_records:signed-records-1
