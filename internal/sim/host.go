@@ -435,7 +435,7 @@ func (h *host) tellsShutdown() bool { return h.i%2 == 0 }
 // leaves is the last word of an agent that can tell a shutdown.
 func (h *host) leaves(s *shard, going wire.Going, now time.Duration) {
 	h.catchUp(s, now)
-	h.write(s, &converge.Record{Kind: converge.RecordShutdown, Boot: h.bootID(), Time: h.wall(s, now)})
+	h.write(s, &converge.Record{Kind: converge.RecordShutdown, Boot: h.bootID(), Time: h.wall(s, now), Uptime: h.clock(now)})
 	r := h.report(s, now)
 	h.seq++
 	r.Seq, r.Going = h.seq, going

@@ -90,8 +90,12 @@ func (h *host) soakLeft(now time.Duration) time.Duration {
 	return max(0, h.j.Update.Since+max(h.settings().Proven, h.j.Desired.Soak)-h.clock(now))
 }
 
-// catchUp lets the journal record the end of a soak that the agent has slept through. A boot would begin it again.
+// catchUp lets the journal record what the agent has slept through: the time during a watch period,
+// and the end of a soak. A boot would begin both again.
 func (h *host) catchUp(s *shard, now time.Duration) {
+	for r, needed := h.j.ClockRecord(); needed && r.Uptime <= h.clock(now); r, needed = h.j.ClockRecord() {
+		h.write(s, &r)
+	}
 	if h.j.Update != nil && h.j.Watching() && h.soakLeft(now) == 0 {
 		h.run(s, now)
 	}

@@ -36,7 +36,7 @@ type RecordKind string
 const (
 	RecordBoot      RecordKind = "boot"      // the agent runs in a boot it has not seen; says how the last one ended
 	RecordShutdown  RecordKind = "shutdown"  // this boot is about to end in order
-	RecordResumed   RecordKind = "resumed"   // it did not end after all: the agent was started in it again
+	RecordResumed   RecordKind = "resumed"   // this boot goes on: the agent was started in it again, or records the time
 	RecordDesired   RecordKind = "desired"   // an order of the server is accepted
 	RecordLocal     RecordKind = "local"     // the host's owner decided by hand
 	RecordIntent    RecordKind = "intent"    // a module is about to be loaded

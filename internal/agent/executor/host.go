@@ -151,6 +151,9 @@ func (h *Executor) Step(ctx context.Context) (converge.Action, error) {
 		}
 		o, now := h.Observe(t.State())
 		a = converge.Next(h.offered, t.State(), o, now)
+		if a.Record.Kind == "" {
+			h.recordClock(t, o.Boot, now)
+		}
 		return h.act(t, a)
 	})
 	if a.Kind == converge.Wait {

@@ -112,7 +112,8 @@ func (h *Executor) MarkShutdown(ctx context.Context) error {
 		if t.State().Boot != boot {
 			return errors.New("the agent has not run in this boot")
 		}
-		return t.Append(converge.Record{Kind: converge.RecordShutdown, Boot: boot})
+		now, _ := h.machine.Uptime() // without it, the boot counts up to its last record
+		return t.Append(converge.Record{Kind: converge.RecordShutdown, Boot: boot, Uptime: now})
 	})
 }
 
