@@ -73,6 +73,7 @@ func TestStopCommandsAreReadInTheirUsualForms(t *testing.T) {
 		"for s in web mail; do\n systemctl stop $s\ndone":           true,
 		"systemctl stop \\\n mail":                                  true,
 		"for s in mail; do\n echo $s\ndone\nsystemctl stop web":     false,
+		"for s in mail; do\n echo done\n systemctl stop $s\ndone":   true,
 		"systemctl restart mail":                                    false,
 	} {
 		database := pkgdb.Database{Root: dpkgRoot(t, "tool.prerm", script), Format: packages.Deb}

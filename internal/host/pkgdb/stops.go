@@ -71,20 +71,13 @@ func skipsUpgrade(condition string) bool {
 
 // runsOnUpgrade returns the words of the matching commands that a maintainer script runs in an upgrade, and of their loops.
 func runsOnUpgrade(script string, command *regexp.Regexp) (words []string) {
-	loop := ""
 	type block struct{ skipped, taken bool } // taken is set once an upgrade has entered an arm of a case
 	open := []block{{}}                      // the script, and each open if and case
-	for line := range strings.Lines(stopFunction().ReplaceAllString(script, "")) {
-		line, _, _ = strings.Cut(" "+strings.TrimSpace(line), " #")
-		line = strings.TrimSpace(line)
-		first, _, _ := strings.Cut(line, " ")
+	for l := range linesOf(stopFunction().ReplaceAllString(script, "")) {
+		line, first := l.text, l.firstWord()
 		switch inner := &open[len(open)-1]; {
 		case first == "if", first == "case":
 			open = append(open, block{skipped: first == "if" && skipsUpgrade(line)})
-		case first == "for":
-			loop = line
-		case first == "done":
-			loop = ""
 		case first == "elif", first == "else":
 			inner.skipped = skipsUpgrade(line)
 		case caseArm().MatchString(line):
@@ -94,10 +87,7 @@ func runsOnUpgrade(script string, command *regexp.Regexp) (words []string) {
 		guarded := strings.HasPrefix(line, "[") && skipsUpgrade(line)
 		runs := !guarded && !slices.ContainsFunc(open, func(b block) bool { return b.skipped })
 		if runs && first != "echo" && command.MatchString(line) {
-			words = append(words, shellWords(loop+" "+line)...)
-		}
-		if strings.HasSuffix(line, "; done") {
-			loop = ""
+			words = append(words, l.words()...)
 		}
 		if len(open) > 1 && blockEnd().MatchString(line) {
 			open = open[:len(open)-1]
@@ -109,18 +99,9 @@ func runsOnUpgrade(script string, command *regexp.Regexp) (words []string) {
 // StopWords returns the words of all commands that stop something in the scripts of some installed packages, and
 // of their loops. Of an RPM package, it reads only the script that runs at the end of a transaction.
 func (d Database) StopWords(ctx context.Context, names []string) (words []string) {
-	loop := ""
-	for line := range strings.Lines(strings.ReplaceAll(d.scriptsOf(ctx, names), "\\\n", " ")) {
-		line, _, _ = strings.Cut(" "+line, " #")
-		command := shellWords(line)
-		if len(command) > 0 && command[0] == "for" {
-			loop = line
-		}
-		if stopCommand().MatchString(line) {
-			words = slices.Concat(words, shellWords(loop), command)
-		}
-		if slices.Contains(command, "done") {
-			loop = ""
+	for line := range linesOf(d.scriptsOf(ctx, names)) {
+		if stopCommand().MatchString(line.text) {
+			words = append(words, line.words()...)
 		}
 	}
 	return words
@@ -146,8 +127,4 @@ func (d Database) scriptsOf(ctx context.Context, names []string) string {
 func packageOfScript(file string) string {
 	name, _, _ := strings.Cut(strings.TrimSuffix(filepath.Base(file), filepath.Ext(file)), ":")
 	return name
-}
-
-func shellWords(line string) []string {
-	return strings.FieldsFunc(line, func(c rune) bool { return strings.ContainsRune(" \t\n'\";>", c) })
 }

@@ -25,7 +25,9 @@ func TestStoppers(t *testing.T) {
 		"systemctl disable app.service; systemctl enable other":                                                              false,
 		"for u in app other; do\n systemctl stop $u\ndone":                                                                   true,
 		"for u in app; do true; done\nsystemctl stop other":                                                                  false,
-		". /usr/share/app/functions\nstop_version app":                                                                       true,
+		"systemctl stop \\\n app": true,
+		"for u in app; do\n true\ndone>/dev/null\nsystemctl stop other": false,
+		". /usr/share/app/functions\nstop_version app":                  true,
 	} {
 		root := t.TempDir()
 		dir := filepath.Join(root, "var/lib/dpkg/info")
