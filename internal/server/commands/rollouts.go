@@ -49,6 +49,9 @@ func (s *Desk) Command(ctx context.Context, who audit.Actor, c state.Command) (s
 		if c.Select != "" {
 			c.Reason = strings.TrimSpace(c.Reason + " (on hosts with " + c.Select + ")")
 		}
+		if err == nil {
+			c.Reason = joinReasons(c.Reason, s.revertOutcome(ctx, c))
+		}
 		if len(c.Packages) > 0 {
 			return fmt.Sprintf("only %s: %s", humanize.List(c.Packages, 20, len(c.Packages)), c.Reason), err
 		}
