@@ -1,14 +1,18 @@
 package agent_test
 
 import (
+	"context"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
 	"github.com/afloat-project/afloat/internal/agent"
+	"github.com/afloat-project/afloat/internal/agent/alone"
 	"github.com/afloat-project/afloat/internal/base/polltest"
 	"github.com/afloat-project/afloat/internal/base/reason"
+	"github.com/afloat-project/afloat/internal/host/probe"
 	"github.com/afloat-project/afloat/internal/model/packages"
 	"github.com/afloat-project/afloat/internal/model/wire"
 )
@@ -159,4 +163,33 @@ func TestHooksThatAreRefusedAfterTheInstallationAllowARevert(t *testing.T) {
 	p.order(2, true, packages.ThenRestart, web2)
 	p.done(2)
 	p.has("1", "")
+}
+
+// realProbes runs the probes in the test's process, and leaves out the built-in ones.
+type realProbes struct{ loneChecks }
+
+func (realProbes) Probe(ctx context.Context, config string, once bool) ([]probe.Result, error) {
+	return slices.DeleteFunc(probe.Battery(ctx, config, once), func(r probe.Result) bool { return !strings.HasPrefix(r.Name, "probes.d") }), nil
+}
+
+func TestHooksInProbesThatAreRefusedStopNoUpdate(t *testing.T) {
+	l := newLoneHost(t, web2)
+	l.also(func(o *agent.Options) { o.Checks = realProbes{loneChecks{packageChecks{l.Checks, l.packageHost}}} })
+	l.hook("probes.d", "")
+	refused := filepath.Join(l.folder.Config, "probes.d", "test")
+	must(t, os.Chmod(refused, 0o644))
+
+	if out, err := l.run("preflight", "--hooks"); err != nil || !strings.Contains(out, "warning: ") || !strings.Contains(out, refused) {
+		t.Errorf("preflight --hooks: %v\n%s", err, out)
+	}
+	var preview *alone.Preview
+	l.ends(func(ctx context.Context, h alone.Host) (_ *alone.Run, err error) {
+		if preview, err = h.Preview(ctx, l.request); err != nil {
+			return nil, err
+		}
+		return l.update(ctx, h)
+	}, alone.Done, "")
+	if len(preview.RefusedHooks) > 0 || !strings.Contains(strings.Join(preview.Warnings, "\n"), refused) {
+		t.Errorf("the dry run expects a failure for %q, and warns of %q", preview.RefusedHooks, preview.Warnings)
+	}
 }

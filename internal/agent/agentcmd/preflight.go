@@ -87,7 +87,7 @@ Attach its output to a bug report: it has no settings, keys or URLs.`,
 		},
 	}
 	cmd.Flags().BoolVar(&selfTest, "self-test", false, "update, break and revert a generated package, and check the programs that the agent calls")
-	cmd.Flags().BoolVar(&hooks, "hooks", false, "only name the hooks that the agent refuses to run, and exit with 1 if there are any")
+	cmd.Flags().BoolVar(&hooks, "hooks", false, "only name the hooks that the agent refuses to run, and exit with 1 if one stops updates")
 	cmd.MarkFlagsMutuallyExclusive("hooks", "self-test")
 	cmd.Flags().BoolVar(&service, selftest.ServiceFlag, false, "run the service of the self-test's package")
 	cmd.Flags().Lookup(selftest.ServiceFlag).Hidden = true

@@ -26,6 +26,7 @@ func (c *commands) checkHooks(cmd *cobra.Command) error {
 	if err != nil {
 		return err
 	}
+	warn(cmd, l.ProbeWarnings())
 	result, text := hookCheck{append([]string{}, l.RefusedHooks()...)}, ""
 	if len(result.Refused) == 0 {
 		text = "The agent accepts all hooks that an update needs.\n"

@@ -198,7 +198,7 @@ func (h *Executor) testBootLoader(ctx context.Context) (status, detail string) {
 // testHooks runs only the hooks of active.d, because those of drain.d and return.d change the host.
 func (h *Executor) testHooks(ctx context.Context) (status, detail string) {
 	found := 0
-	for _, dir := range []string{drain.DrainHooks, drain.InstalledHooks, drain.ReturnHooks, vetoHooks, activeHooks, "checks.d", configtest.Hooks} {
+	for _, dir := range slices.Concat(updateHooks, []string{activeHooks, configtest.Hooks}) {
 		names, err := hook.In(filepath.Join(h.config, dir))
 		if err != nil {
 			return wire.CheckFailed, err.Error()

@@ -14,13 +14,21 @@ import (
 var (
 	rotationHooks = []string{drain.DrainHooks, drain.ReturnHooks}
 	installHooks  = []string{drain.InstalledHooks}
-	checkHooks    = []string{vetoHooks, "checks.d", "probes.d"}
+	checkHooks    = []string{vetoHooks, "checks.d"}
+	updateHooks   = slices.Concat(rotationHooks, installHooks, checkHooks)
 )
 
 // RefusedHooks returns why the agent would not run some of the hooks that an update needs, with one entry
 // for each directory. No update begins while there is one.
-func (h *Executor) RefusedHooks() []string {
-	return h.refusedIn(rotationHooks, installHooks, checkHooks)
+func (h *Executor) RefusedHooks() []string { return h.refusedIn(updateHooks) }
+
+// ProbeWarnings returns a warning if the agent refuses a program in probes.d. That stops no update,
+// because a probe that fails before a change is ignored.
+func (h *Executor) ProbeWarnings() []string {
+	if _, err := hook.In(filepath.Join(h.config, "probes.d")); err != nil {
+		return []string{"updates go ahead without a refused probe, and the agent loads no new live patch: " + err.Error()}
+	}
+	return nil
 }
 
 // RefusedUndoHooks is RefusedHooks for an undo, which ends even if a hook in installed.d fails.
