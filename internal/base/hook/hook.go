@@ -66,13 +66,15 @@ func Check(path string) error {
 	if err := subprocess.Check(path); err != nil {
 		return fmt.Errorf("%w; run chown root and chmod go-w on that path", err)
 	}
-	return nil
+	return checkInterpreter(path)
 }
 
 // Executable returns an error unless a program can run, and only its owner can write to it.
 func Executable(path string) error {
 	info, err := os.Stat(path) // of what a link leads to
 	switch {
+	case errors.Is(err, fs.ErrNotExist):
+		return fmt.Errorf("hook %s is missing, or is a broken link: restore it, or remove the link (%w)", path, fs.ErrNotExist)
 	case err != nil:
 		return fmt.Errorf("find hooks: %w", err)
 	case !info.Mode().IsRegular() || info.Mode()&0o100 == 0:
