@@ -165,6 +165,24 @@ func TestHooksThatAreRefusedAfterTheInstallationAllowARevert(t *testing.T) {
 	p.has("1", "")
 }
 
+// A server does not order a revert again that the host has refused, so the update would stay for good.
+func TestHooksThatAreRefusedOnlyDelayARevert(t *testing.T) {
+	p := newPackageHost(t)
+	p.hook("return.d", "")
+	p.start()
+	p.order(1, false, packages.ThenRestart, web2)
+	p.done(1)
+	refused := filepath.Join(p.folder.Config, "return.d", "test")
+	must(t, os.Chmod(refused, 0o777))
+	p.order(2, true, packages.ThenRestart, web2)
+	if r := p.wait(wire.PhaseWaiting, 2, refused); r.Out {
+		t.Fatalf("a drain has begun: %+v", r)
+	}
+	must(t, os.Chmod(refused, 0o755))
+	p.done(2)
+	p.has("1", "")
+}
+
 // realProbes runs the probes in the test's process, and leaves out the built-in ones.
 type realProbes struct{ loneChecks }
 

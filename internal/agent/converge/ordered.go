@@ -260,7 +260,7 @@ func (t *turn) leave() bool {
 		return t.do(a)
 	}
 	if t.o.RefusedHooks != "" && !t.j.Update.Active() { // an update that has begun must end, in or out of rotation
-		return t.refuseOrder("cannot begin a drain that could not end: %s", t.o.RefusedHooks)
+		return t.refuseHooks()
 	}
 	if t.j.Desired.Rollout != "" {
 		if t.holdsPermit(wire.PhaseWaiting) {
@@ -270,6 +270,16 @@ func (t *turn) leave() bool {
 	a.Record = t.record(RecordLeaving)
 	a.Record.Order = t.order
 	return t.do(a)
+}
+
+// refuseHooks keeps the host in rotation. A server takes a refused revert for a failed one, and does
+// not order it again. So a revert waits for the repair, as it does for a veto.
+func (t *turn) refuseHooks() bool {
+	d := &t.j.Desired
+	if reverts := d.Packages.Undo || d.Reverting; reverts && !IsLocal(d.Nonce) {
+		return t.wait(wire.PhaseWaiting, soon*25, "cannot %s yet, because a hook of the drain would not run: %s", t.what(), t.o.RefusedHooks)
+	}
+	return t.refuseOrder("cannot begin the change, because one of its hooks would not run: %s", t.o.RefusedHooks)
 }
 
 // entered notes that the host is back in rotation, as far as that is afloat's
