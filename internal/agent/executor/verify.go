@@ -76,6 +76,8 @@ const (
 	probeAgain    = time.Minute
 	unreachable   = "the server is unreachable"
 	stillStarting = "systemd is still starting "
+	// maxReexaminations is enough for a service that stops, and starts again, during one run of the health checks.
+	maxReexaminations = 2
 	// beforeFile holds the host's state from before the last ordered reboot or restart.
 	beforeFile = "before-reboot.json"
 )
@@ -154,7 +156,12 @@ func (h *Executor) probe(ctx context.Context) {
 		h.sortDowns(ctx, now, nil)
 	}
 	e := h.examine(ctx, now)
-	if len(e.Wrong) > 0 && !e.Starting && h.sortDowns(ctx, now, e.Wrong) {
+	// A failure may be someone else's stop. And a check may have passed because such a service has just come back.
+	for range maxReexaminations {
+		dependsOnStops := len(e.Wrong) > 0 || len(u.downs.Ignored()) > 0
+		if !dependsOnStops || e.Starting || !h.sortDowns(ctx, now, e.Wrong) {
+			break
+		}
 		e = h.examine(ctx, now)
 	}
 	if ctx.Err() != nil {
