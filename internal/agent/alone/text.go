@@ -189,7 +189,7 @@ func (r *Run) NextSteps() string {
 		p.line(r.CannotReboot == "", `To reboot with health checks, run "afloat-agent update --reboot".`)
 		p.line(r.CannotReboot != "", "Reboot the host yourself. afloat cannot: "+r.CannotReboot)
 	}
-	p.line(r.Outcome == Broken, `Repair the host, and run "afloat-agent update". If it is as it should be, add --accept.`)
+	p.line(r.Outcome == Broken, `Repair the host, and run "afloat-agent update". If that refuses a host which is as it should be, add --accept.`)
 	return p.String()
 }
 
