@@ -24,6 +24,7 @@ func TestMain(m *testing.M) {
 }
 
 func TestAppliesProvesReplacesAndReverts(t *testing.T) {
+	t.Parallel()
 	h := joined(t, startServer(t), newPublisher(t))
 	h.start()
 	one := h.server.publish(h.bundle(agenttest.Module{Name: "one", Transition: 30 * time.Millisecond}))
@@ -57,6 +58,7 @@ func TestAppliesProvesReplacesAndReverts(t *testing.T) {
 // TestBackWithAGap goes up in one step, and back by taking the newer live patch
 // off first, under one permit that is not renewed in between.
 func TestBackWithAGap(t *testing.T) {
+	t.Parallel()
 	h := joined(t, startServer(t), newPublisher(t))
 	h.start()
 	publish := func(name string, version uint32) bundle.Digest {
@@ -86,6 +88,7 @@ func TestBackWithAGap(t *testing.T) {
 }
 
 func TestObserveAndStopHoldStill(t *testing.T) {
+	t.Parallel()
 	h := joined(t, startServer(t), newPublisher(t))
 	h.start()
 	h.allow("r1")
@@ -107,6 +110,7 @@ func TestObserveAndStopHoldStill(t *testing.T) {
 }
 
 func TestRefusals(t *testing.T) {
+	t.Parallel()
 	s := startServer(t)
 	pub := newPublisher(t)
 	for _, tc := range []struct {
@@ -149,6 +153,7 @@ func TestRefusals(t *testing.T) {
 // place, and what a disk has made of it, is asked for again. The host has neither
 // refused its order nor failed.
 func TestAnothersFaultIsNotTheHosts(t *testing.T) {
+	t.Parallel()
 	h := joined(t, startServer(t), newPublisher(t))
 	h.allow("r1")
 	whole := h.bundle(agenttest.Module{Name: "one"})
@@ -174,6 +179,7 @@ func TestAnothersFaultIsNotTheHosts(t *testing.T) {
 // TestRefusesWhatItCannotDo: this agent loads live patches and nothing else; it
 // says so, and does not pass over what it is ordered beside them.
 func TestRefusesWhatItCannotDo(t *testing.T) {
+	t.Parallel()
 	h := joined(t, startServer(t), newPublisher(t))
 	h.start()
 	one := h.server.publish(h.bundle(agenttest.Module{Name: "one"}))
@@ -205,6 +211,7 @@ func TestRefusesWhatItCannotDo(t *testing.T) {
 }
 
 func TestReplayedAndForgedOrdersAreRefused(t *testing.T) {
+	t.Parallel()
 	h := joined(t, startServer(t), newPublisher(t))
 	h.start()
 	h.allow("r1")
@@ -240,6 +247,7 @@ func TestReplayedAndForgedOrdersAreRefused(t *testing.T) {
 }
 
 func TestLapsedPermitStartsNothing(t *testing.T) {
+	t.Parallel()
 	h := joined(t, startServer(t), newPublisher(t))
 	h.start()
 	h.server.permit(h.id, wire.Permit{Rollout: "r1", Epoch: 1, Seq: 1, TTL: time.Nanosecond})
@@ -250,6 +258,7 @@ func TestLapsedPermitStartsNothing(t *testing.T) {
 }
 
 func TestStalledTransitionIsReversedAndNamed(t *testing.T) {
+	t.Parallel()
 	h := joined(t, startServer(t), newPublisher(t))
 	h.start()
 	h.allow("r1")
@@ -266,6 +275,7 @@ func TestStalledTransitionIsReversedAndNamed(t *testing.T) {
 }
 
 func TestKernelRefusalFailsOnce(t *testing.T) {
+	t.Parallel()
 	h := joined(t, startServer(t), newPublisher(t))
 	h.start()
 	h.allow("r1")
@@ -392,6 +402,7 @@ func TestAfterABoot(t *testing.T) {
 }
 
 func TestOopsIsReportedAgainstWhatWasLoaded(t *testing.T) {
+	t.Parallel()
 	h := joined(t, startServer(t), newPublisher(t))
 	h.start()
 	h.allow("r1")

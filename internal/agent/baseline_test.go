@@ -26,6 +26,7 @@ func (p fixedProbes) Probe(context.Context, string, bool) ([]probe.Result, error
 }
 
 func TestProbesThatCannotRunBlockThePatch(t *testing.T) {
+	t.Parallel()
 	h := joined(t, startServer(t), newPublisher(t))
 	h.allow("r1")
 	h.server.order(h.desired(1, h.server.publish(h.bundle(agenttest.Module{Name: "good"}))))

@@ -65,6 +65,7 @@ func (h *testHost) took(way wire.BootWay, code reason.Code) wire.Report {
 }
 
 func TestBootWayOfAnUpdate(t *testing.T) {
+	t.Parallel()
 	libc := pkg("libc", "2")
 	for name, c := range map[string]struct {
 		pkgs  []packages.Package
@@ -117,6 +118,7 @@ func TestBootWayBackIsTheFirmware(t *testing.T) {
 }
 
 func TestBootWaySoftIsTriedOnce(t *testing.T) {
+	t.Parallel()
 	for name, fault := range map[string]func(*agenttest.Short){
 		"sufficient":              nil,
 		"a process survives":      func(s *agenttest.Short) { s.Survivor = true },
@@ -150,6 +152,7 @@ func TestBootWaySoftIsTriedOnce(t *testing.T) {
 }
 
 func TestBootWayLeavesNoImage(t *testing.T) {
+	t.Parallel()
 	for name, interrupt := range map[string]func(*packageHost){
 		"abort":       func(p *packageHost) { p.server.order(p.desired(2, "")) },
 		"veto":        func(p *packageHost) { must(p.t, p.Object("a backup runs")) },

@@ -10,6 +10,7 @@ import (
 )
 
 func TestRevertWorksWithBrokenSettings(t *testing.T) {
+	t.Parallel()
 	for _, settings := range []string{"proven-after: [", "proven-aftr: 1m", "proven-after: 0s"} {
 		h := unjoined(t)
 		patch := h.file(agenttest.Module{Name: "one"})

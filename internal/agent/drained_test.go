@@ -79,6 +79,7 @@ func orderSpiedReboot(t *testing.T, setUp func(*testHost, *drainSpy)) (*testHost
 }
 
 func TestDrainedHostRepeatsOnlyWhatCanHaveChanged(t *testing.T) {
+	t.Parallel()
 	for name, tc := range map[string]struct {
 		setUp            func(*testHost, *drainSpy)
 		prepares, probes int32
@@ -109,6 +110,7 @@ func TestDrainedHostRepeatsOnlyWhatCanHaveChanged(t *testing.T) {
 }
 
 func TestObstacleFromTheDrainPreventsTheReboot(t *testing.T) {
+	t.Parallel()
 	for name, tc := range map[string]struct {
 		raise func(*agenttest.Kernel, string) error
 		phase wire.Phase

@@ -11,6 +11,7 @@ import (
 // The server attributes a crash when it first sees it. That first report must therefore name the
 // patch that was unloaded in the same boot, even if the server is slow to state its protocol.
 func TestFirstReportOfACrashIsComplete(t *testing.T) {
+	t.Parallel()
 	s := startServer(t)
 	h := joined(t, s, newPublisher(t))
 	h.start()

@@ -10,6 +10,7 @@ import (
 // A host that goes down in order has a last word, which says whether it will be
 // back. A mere stop of the agent is none, and a host that is up takes it back.
 func TestLastWord(t *testing.T) {
+	t.Parallel()
 	h := joined(t, startServer(t), newPublisher(t))
 	h.start()
 	h.allow("r1")

@@ -84,6 +84,7 @@ func TestHooksRejectOneUpdate(t *testing.T) {
 }
 
 func TestHooksThatAreBrokenBlameNoUpdate(t *testing.T) {
+	t.Parallel()
 	for name, script := range map[string]string{
 		"always fails":    "exit 1",
 		"missing program": "$AFLOAT_PACKAGES_REVERT || ./absent",
@@ -116,6 +117,7 @@ func TestHooksCannotStopARevert(t *testing.T) {
 }
 
 func TestHooksThatAreRefusedPreventTheDrain(t *testing.T) {
+	t.Parallel()
 	for _, folder := range []string{"drain.d", "installed.d", "return.d"} {
 		t.Run(folder, func(t *testing.T) {
 			p := newPackageHost(t)

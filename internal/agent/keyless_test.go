@@ -12,6 +12,7 @@ import (
 
 // TestKeylessHost offers a bundle and a publisher's list to a host without keys. Only its administrator can make it trust them.
 func TestKeylessHost(t *testing.T) {
+	t.Parallel()
 	h := joined(t, startServer(t), newPublisher(t))
 	pinned := h.folder.Publishers()
 	must(t, os.Rename(pinned, pinned+".later"))

@@ -79,6 +79,7 @@ func (h *followingHost) untilRuns(file []byte) {
 func (h *followingHost) panic() error { return h.kernel.Panic("Kernel panic - not syncing: bad") }
 
 func TestLoneHostFollowsAFeed(t *testing.T) {
+	t.Parallel()
 	h := following(t)
 	first, crashing, repaired := h.patch("first"), h.patch("crashing"), h.patch("repaired")
 	h.publish(first)
@@ -138,6 +139,7 @@ func TestLoneHostRefusesBadFeeds(t *testing.T) {
 }
 
 func TestLoneHostKeepsTheAdministratorsPatch(t *testing.T) {
+	t.Parallel()
 	h := following(t)
 	own := h.patch("own", "CVE-2026-0001")
 	h.apply(own)

@@ -57,6 +57,7 @@ func (surveyed) PendingFrom(_ context.Context, _ []packages.Update, allows func(
 }
 
 func TestAloneWithoutSecurityUpdates(t *testing.T) {
+	t.Parallel()
 	for name, c := range map[string]struct {
 		survey  pkgmgr.Survey
 		year    int
@@ -144,6 +145,7 @@ func TestAloneReportsARebootThatCannotStart(t *testing.T) {
 }
 
 func TestAloneOutlivesDamagedRecords(t *testing.T) {
+	t.Parallel()
 	for _, name := range []string{"runs.json", "pending-run.json"} {
 		for _, text := range []string{"", "\x00\x00", `{"id": "x", "queue": 1, "runs": 1}`} {
 			t.Run(name, func(t *testing.T) {

@@ -101,6 +101,7 @@ func (p *packageHost) count(effect string) (n int) {
 }
 
 func TestAloneSparesTheSecondOutageOnlyWithProof(t *testing.T) {
+	t.Parallel()
 	const again = "and again with it"
 	for name, c := range map[string]struct {
 		adjust   func(*testedWeb)
@@ -161,6 +162,7 @@ func TestAFleetHostReportsItsProofByATest(t *testing.T) {
 }
 
 func TestAloneKeepsWhatAKilledServiceDoesNotUse(t *testing.T) {
+	t.Parallel()
 	for name, c := range map[string]struct {
 		updates  []packages.Package
 		inWatch  bool
@@ -211,6 +213,7 @@ func TestAloneSearchesAllUpdatesForRootsService(t *testing.T) {
 }
 
 func TestAnUnexplainedFailureHoldsTheRolloutUntilItEnds(t *testing.T) {
+	t.Parallel()
 	for name, inRotation := range map[string]bool{"drained": false, "in rotation": true} {
 		t.Run(name, func(t *testing.T) {
 			p := newPackageHost(t)

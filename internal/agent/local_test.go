@@ -53,6 +53,7 @@ func (h *testHost) file(m agenttest.Module, change ...func(*bundle.Manifest)) st
 }
 
 func TestByHandWithoutAServer(t *testing.T) {
+	t.Parallel()
 	h := unjoined(t)
 	if out, err := h.run("apply", "--bundle", h.file(agenttest.Module{Name: "one", Transition: 50 * time.Millisecond})); err != nil || !strings.Contains(out, "applied") {
 		t.Fatalf("apply: %v\n%s", err, out)
@@ -77,6 +78,7 @@ func TestByHandWithoutAServer(t *testing.T) {
 }
 
 func TestApplyByHandIsRefused(t *testing.T) {
+	t.Parallel()
 	for _, tc := range []struct {
 		name  string
 		offer func(h *testHost) string
@@ -123,6 +125,7 @@ func TestApplyByHandIsRefused(t *testing.T) {
 }
 
 func TestForeignLivePatchSurvivesARevert(t *testing.T) {
+	t.Parallel()
 	h := unjoined(t)
 	must(t, h.kernel.AddForeign("kpatch_site"))
 	if out, err := h.run("revert"); err != nil {
@@ -138,6 +141,7 @@ func TestForeignLivePatchSurvivesARevert(t *testing.T) {
 }
 
 func TestRevertByHandHoldsUntilAHigherGeneration(t *testing.T) {
+	t.Parallel()
 	h := joined(t, startServer(t), newPublisher(t))
 	h.start()
 	h.allow("r1")
@@ -160,6 +164,7 @@ func TestRevertByHandHoldsUntilAHigherGeneration(t *testing.T) {
 }
 
 func TestDamagedJournalHoldsStill(t *testing.T) {
+	t.Parallel()
 	h := joined(t, startServer(t), newPublisher(t))
 	h.allow("r1")
 	must(t, os.WriteFile(filepath.Join(h.folder.State, "journal"), []byte("00000000 {}\nmore\n"), 0o600))
@@ -275,6 +280,7 @@ func TestJoinIsRefused(t *testing.T) {
 }
 
 func TestRenewsItsIdentity(t *testing.T) {
+	t.Parallel()
 	h := joined(t, startServer(t), newPublisher(t))
 	id, err := client.LoadIdentity(h.folder.State)
 	must(t, err)

@@ -10,6 +10,7 @@ import (
 
 // TestOnlyTheKernelsOwnModules: a live patch for ext9 waits for no host whose ext9 is somebody else's.
 func TestOnlyTheKernelsOwnModules(t *testing.T) {
+	t.Parallel()
 	h := joined(t, startServer(t), newPublisher(t))
 	must(t, h.kernel.SetBuild("ext9", "bb", false))
 	h.start()
@@ -29,6 +30,7 @@ func TestOnlyTheKernelsOwnModules(t *testing.T) {
 }
 
 func TestPartialFix(t *testing.T) {
+	t.Parallel()
 	h := joined(t, startServer(t), newPublisher(t))
 	must(t, h.kernel.SetOutOfTree(map[string][]string{"user": {"printk", "pull"}, "other": {"printk"}, "manual": nil}))
 	h.start()

@@ -88,6 +88,7 @@ func TestKernelThatDoesNotComeUp(t *testing.T) {
 }
 
 func TestWhatIsInTheWayOfAReboot(t *testing.T) {
+	t.Parallel()
 	h, loader := ableToReboot(t)
 	must(t, loader.Obstruct("/boot is full"))
 	h.rebootInto(1, otherKernel)
@@ -175,6 +176,7 @@ func TestKernelThatDoesNotProveItself(t *testing.T) {
 }
 
 func TestSomebodyObjects(t *testing.T) {
+	t.Parallel()
 	h, _ := ableToReboot(t)
 	owner := agenttest.Checks{Kernel: h.kernel}
 	must(t, owner.Object("ada is logged in"))

@@ -123,6 +123,7 @@ func TestPackagesUndoEndsWithAFreshList(t *testing.T) {
 }
 
 func TestPackagesGoInWithoutAnUnsafeKernel(t *testing.T) {
+	t.Parallel()
 	for name, kernel := range map[string]packages.Package{"no fallback": newKernel, "overwrites the running one": pkg("linux-image-"+oldKernel, "2")} {
 		t.Run(name, func(t *testing.T) {
 			p := newPackageHost(t)

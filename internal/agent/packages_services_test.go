@@ -16,6 +16,7 @@ import (
 )
 
 func TestPackagesFollowTheRestartRules(t *testing.T) {
+	t.Parallel()
 	for _, c := range []struct {
 		rules    restart.Rules
 		settings string

@@ -62,6 +62,7 @@ func TestPackagesUndoOnlyTheLastChange(t *testing.T) {
 }
 
 func TestPackagesRevertedLocally(t *testing.T) {
+	t.Parallel()
 	for version, reason := range map[string]string{
 		failsToStart:  "health check failed: unit web.service has failed",
 		failsProbe:    "health check failed: web does not answer",
@@ -121,6 +122,7 @@ func TestPackagesFailAfterTheReturn(t *testing.T) {
 }
 
 func TestPackagesRefusedInRotation(t *testing.T) {
+	t.Parallel()
 	for _, c := range []struct {
 		reason string
 		setUp  func(*packageHost)
@@ -252,6 +254,7 @@ func TestPackagesBootTheirKernelOnce(t *testing.T) {
 }
 
 func TestPackagesKernelFallsBack(t *testing.T) {
+	t.Parallel()
 	for cause, boots := range map[string]int{"failed to boot and the host fell back to " + oldKernel + ": Kernel panic": 1, "the service does not answer": 2} {
 		t.Run(fmt.Sprint(boots), func(t *testing.T) {
 			p := newPackageHost(t)
@@ -275,6 +278,7 @@ func TestPackagesKernelFallsBack(t *testing.T) {
 }
 
 func TestPackagesRebootForAnUnsafeService(t *testing.T) {
+	t.Parallel()
 	for _, c := range []struct {
 		name    string
 		then    packages.Then

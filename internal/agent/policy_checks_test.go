@@ -92,6 +92,7 @@ func TestPolicyCheckAfterAReboot(t *testing.T) {
 }
 
 func TestPolicyCheckWatchesALivePatchAcrossARestart(t *testing.T) {
+	t.Parallel()
 	h := joined(t, startServer(t), newPublisher(t))
 	h.limits.Proven = time.Hour
 	h.start()
@@ -108,6 +109,7 @@ func TestPolicyCheckWatchesALivePatchAcrossARestart(t *testing.T) {
 }
 
 func TestPolicyChecksTurnedOff(t *testing.T) {
+	t.Parallel()
 	h, units := ableToRestart(t)
 	h.stop()
 	must(t, os.WriteFile(filepath.Join(h.folder.Config, "agent.yaml"), []byte("policy-checks: false\n"), 0o600))

@@ -116,6 +116,7 @@ func TestPackagedChoiceIsSynced(t *testing.T) {
 
 // The first sync is that of the intent, which comes between the verification and the load.
 func TestKeyRemovedJustBeforeTheLoad(t *testing.T) {
+	t.Parallel()
 	h := unjoined(t)
 	l, _ := h.command()
 	l.Journal.Fsync = func(*os.File) error { return os.RemoveAll(h.folder.Publishers()) }

@@ -65,6 +65,7 @@ func TestRestartsAUnit(t *testing.T) {
 
 // TestNotAgainAfterALostJournal: the server knows that it was done, and the host does not.
 func TestNotAgainAfterALostJournal(t *testing.T) {
+	t.Parallel()
 	h, units := ableToRestart(t)
 	d := h.desired(1, "")
 	d.Action, d.Nonce, d.Restart, d.Acted = wire.ActionRestart, "n", "web.service", true
@@ -131,6 +132,7 @@ func TestSomebodyObjectsToARestart(t *testing.T) {
 
 // TestReportsItsUpdates, and how long its boot took.
 func TestReportsItsUpdates(t *testing.T) {
+	t.Parallel()
 	h := joined(t, startServer(t), newPublisher(t))
 	h.start()
 	h.server.wait(h.id, "what it waits for", func(r wire.Report) bool {

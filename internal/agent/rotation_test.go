@@ -33,6 +33,7 @@ func (h *testHost) announce(w bundle.Withdrawals) {
 }
 
 func TestRetirementStrandsNoPatch(t *testing.T) {
+	t.Parallel()
 	h := joined(t, startServer(t), newPublisher(t))
 	h.start()
 	h.allow("r1")
@@ -70,6 +71,7 @@ func TestRetirementStrandsNoPatch(t *testing.T) {
 }
 
 func TestListOfTheNewKeyReplacesTheOld(t *testing.T) {
+	t.Parallel()
 	h := joined(t, startServer(t), newPublisher(t))
 	h.start()
 	h.allow("r1")

@@ -13,6 +13,7 @@ import (
 
 // TestPackagesGoInWithoutTheCulprit is the control: by default, the same reports have the log line.
 func TestServiceLogsStayOnTheHost(t *testing.T) {
+	t.Parallel()
 	for version, code := range map[string]reason.Code{failsToStart: reason.PackageUnhealthy, failsPostinst: reason.PackageInstallFailed} {
 		t.Run(version, func(t *testing.T) {
 			p := newPackageHost(t)

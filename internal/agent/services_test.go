@@ -17,6 +17,7 @@ import (
 )
 
 func TestRestartsAListInOneOrder(t *testing.T) {
+	t.Parallel()
 	h, units := ableToRestart(t)
 	order := func(generation uint64, nonce string) {
 		d := h.desired(generation, "")
@@ -54,6 +55,7 @@ func (c staleServices) TestConfigurations(_ context.Context, _ string, units []s
 }
 
 func TestRestartNeededSparesOnlyMisconfiguredServices(t *testing.T) {
+	t.Parallel()
 	for name, c := range map[string]struct {
 		misconfigured, restarted []string
 		code                     reason.Code

@@ -21,6 +21,7 @@ func (c servingChecks) Serving() (*peers.Serving, error) {
 
 // A new container changes no service, so the stamp of the services stays the same.
 func TestReportFollowsWhatTheHostServes(t *testing.T) {
+	t.Parallel()
 	h, guests := joined(t, startServer(t), newPublisher(t)), new(atomic.Bool)
 	h.units = agenttest.Units{Kernel: h.kernel}
 	h.adjust = func(o *agent.Options) { o.Checks = servingChecks{agenttest.Checks{Kernel: h.kernel}, guests} }

@@ -96,6 +96,7 @@ func (h packagedHost) refuses(err error, want string) {
 }
 
 func TestPackagedPatchFollowsItsPackage(t *testing.T) {
+	t.Parallel()
 	h := packaged(t)
 	must(t, h.install("one"))
 	must(t, h.install("two"))
@@ -131,6 +132,7 @@ func TestPackagedRecordIsTheBareDigest(t *testing.T) {
 }
 
 func TestPackagedPatchThatCrashedIsNotLoadedAgain(t *testing.T) {
+	t.Parallel()
 	h := packaged(t)
 	must(t, h.install("bad"))
 	for _, end := range []func() error{func() error { return h.kernel.Panic("Kernel panic - not syncing: bad") }, h.cleanly} {

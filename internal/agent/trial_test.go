@@ -9,6 +9,7 @@ import (
 
 // TestWhatBreaksTheHostIsTakenOff at once, and nobody is asked. Of what failed before, nobody accuses it.
 func TestWhatBreaksTheHostIsTakenOff(t *testing.T) {
+	t.Parallel()
 	h := joined(t, startServer(t), newPublisher(t))
 	h.start()
 	h.allow("r1")

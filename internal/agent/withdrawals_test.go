@@ -36,6 +36,7 @@ func (h *testHost) taken(counter uint64) {
 }
 
 func TestWithdrawnByItsPublisher(t *testing.T) {
+	t.Parallel()
 	h := joined(t, startServer(t), newPublisher(t))
 	h.start()
 	file := h.bundle(agenttest.Module{Name: "one"})
@@ -82,6 +83,7 @@ func TestPublisherResetsTheEpoch(t *testing.T) {
 }
 
 func TestHeldAtItsLevel(t *testing.T) {
+	t.Parallel()
 	h := joined(t, startServer(t), newPublisher(t))
 	h.start()
 	made := time.Date(2026, 12, 1, 0, 0, 0, 0, time.UTC)
