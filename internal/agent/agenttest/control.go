@@ -49,7 +49,7 @@ func (k *Kernel) GoDown(going wire.Going) error {
 
 // Going is what Shutdown or GoDown began in this boot.
 func (k *Kernel) Going(context.Context) (going wire.Going) {
-	err := k.change(func(m *machine) error { going = m.Going; return nil })
+	err := k.look(func(m *machine) error { going = m.Going; return nil })
 	if err != nil {
 		return ""
 	}

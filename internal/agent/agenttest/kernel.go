@@ -150,8 +150,11 @@ type machine struct {
 // Kernel is a pretended kernel and machine: executor.Kernel and executor.Machine.
 type Kernel struct {
 	dir  string
-	mu   sync.Mutex // guards held
+	mu   sync.Mutex // guards the other fields
 	held *machine   // see Hold
+	// seen is the state that look last decoded, from the bytes seenData.
+	seen     machine
+	seenData []byte
 }
 
 // Hold keeps the kernel in memory: thousands of them would spend more time on their files than
@@ -198,6 +201,37 @@ func (k *Kernel) change(f func(*machine) error) error {
 		return result
 	}
 	return k.changeFile(func(m *machine) error { *m = *k.held; return result })
+}
+
+// look is change for an f that neither changes the state nor keeps a slice or map of it. Agents look
+// many times a second, so it decodes the file only after a change. It needs no file lock, because writers rename.
+func (k *Kernel) look(f func(*machine) error) error {
+	k.mu.Lock()
+	if k.held != nil || !k.refresh() {
+		k.mu.Unlock()
+		return k.change(f)
+	}
+	m := k.seen
+	k.mu.Unlock()
+	m.settle(time.Now())
+	return f(&m)
+}
+
+// refresh reports whether seen is now the state in the file.
+func (k *Kernel) refresh() bool {
+	data, err := os.ReadFile(filepath.Join(k.dir, "kernel.json"))
+	if err != nil || len(data) == 0 {
+		return false
+	}
+	if bytes.Equal(data, k.seenData) {
+		return true
+	}
+	var m machine
+	if json.Unmarshal(data, &m) != nil {
+		return false
+	}
+	k.seen, k.seenData = m, data
+	return true
 }
 
 func (k *Kernel) changeFile(f func(*machine) error) (err error) {
@@ -337,7 +371,7 @@ func (k *Kernel) Unload(name string) error {
 
 // Patches lists the live patches.
 func (k *Kernel) Patches() (out []livepatch.Patch, err error) {
-	err = k.change(func(m *machine) error {
+	err = k.look(func(m *machine) error {
 		for _, p := range m.Patches {
 			out = append(out, livepatch.Patch{Name: p.Module.Name, Enabled: p.Enabled, Transition: p.moving(time.Now())})
 		}
@@ -348,7 +382,7 @@ func (k *Kernel) Patches() (out []livepatch.Patch, err error) {
 
 // Modules lists the loaded modules.
 func (k *Kernel) Modules() (out []livepatch.Module, err error) {
-	err = k.change(func(m *machine) error {
+	err = k.look(func(m *machine) error {
 		for _, name := range m.Modules {
 			out = append(out, livepatch.Module{Name: name, Size: ModuleSize})
 		}
@@ -393,18 +427,18 @@ func (k *Kernel) Settle(ctx context.Context, name string) (livepatch.Patch, erro
 
 // Boot is the boot id.
 func (k *Kernel) Boot() (id string, err error) {
-	err = k.change(func(m *machine) error { id = m.boot(); return nil })
+	err = k.look(func(m *machine) error { id = m.boot(); return nil })
 	return id, err
 }
 
 // Uptime is the time since Reboot or NewKernel.
 func (k *Kernel) Uptime() (d time.Duration, err error) {
-	err = k.change(func(m *machine) error { d = time.Since(m.Booted); return nil })
+	err = k.look(func(m *machine) error { d = time.Since(m.Booted); return nil })
 	return d, err
 }
 
 // Kernel is the kernel's identity.
 func (k *Kernel) Kernel() (id kernel.ID, err error) {
-	err = k.change(func(m *machine) error { id = m.ID; return nil })
+	err = k.look(func(m *machine) error { id = m.ID; return nil })
 	return id, err
 }

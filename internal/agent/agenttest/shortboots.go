@@ -66,9 +66,9 @@ func (b Boots) LoadKexec(_ context.Context, release string) error {
 }
 
 // HoldsKexec reports whether Image is set.
-func (b Boots) HoldsKexec() bool {
-	s, err := b.Short(nil)
-	return err == nil && s.Image != ""
+func (b Boots) HoldsKexec() (holds bool) {
+	err := b.look(func(m *machine) error { holds = m.Loader.Short.Image != ""; return nil })
+	return err == nil && holds
 }
 
 // UnloadKexec clears Image.
