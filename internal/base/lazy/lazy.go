@@ -1,4 +1,4 @@
-// Package lazy compiles regular expressions at their first use. A pattern with a large repeat
+// Package lazy does costly work at its first use, and keeps the result. A regular expression with a large repeat
 // count, such as {0,200}, takes about 60 KB once compiled, and the agent rarely needs most of them.
 // Compiling all patterns at the start would also take a third of the time of a short command.
 package lazy

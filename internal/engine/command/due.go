@@ -16,7 +16,7 @@ func (x *Scheduler) Due(s *state.State, now time.Time) (due time.Time, polls boo
 		if e == nil || e.err != nil || p.Suspended != "" {
 			continue
 		}
-		next := p.NextRun(e.parsed.Schedule)
+		next := e.nextRun(p)
 		polls = polls || e.hastens() || p.Requested || p.Refresh.ID != 0 || e.parsed.Schedule.Continuous() || !next.IsZero() && !next.After(now)
 		if _, at := e.announcement(now); at.After(now) {
 			next = at

@@ -1,6 +1,9 @@
 package command
 
 import (
+	"time"
+
+	"github.com/afloat-project/afloat/internal/base/lazy"
 	"github.com/afloat-project/afloat/internal/engine/policy"
 	"github.com/afloat-project/afloat/internal/engine/state"
 	"github.com/afloat-project/afloat/internal/model/fleet"
@@ -27,3 +30,26 @@ func (a *attempt) readCached(c state.Command, groups int) state.Command {
 	}
 	return c
 }
+
+// cachedRun is a result of StoredPolicy.NextRun, with the fields that it depends on.
+type cachedRun struct {
+	from [3]time.Time
+	at   time.Time
+}
+
+// nextRun is p.NextRun, which the scheduler needs in every turn. It searches the calendar only if p has changed.
+func (e *entry) nextRun(p *state.StoredPolicy) time.Time {
+	if from := [3]time.Time{p.Retry, p.Handled, p.Skipped}; e.next.at.IsZero() || e.next.from != from {
+		e.next = cachedRun{from, p.NextRun(e.parsed.Schedule)}
+	}
+	return e.next.at
+}
+
+// maxShared limits how many policies ParseShared remembers.
+const maxShared = 256
+
+var sharedPolicies = lazy.Memo(maxShared, ParseStored)
+
+// ParseShared is ParseStored for callers that read every stored policy for each request.
+// They share the result, and must not change it.
+func ParseShared(text string) (*policy.Policy, error) { return sharedPolicies(text) }

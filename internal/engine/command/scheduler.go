@@ -62,6 +62,7 @@ type entry struct {
 	err    error
 	tried  time.Time
 	cached runPolicy
+	next   cachedRun
 	// ending is the last run that was seen to be reverted or aborted.
 	ending string
 	// unsettled is when a due run began to wait for reports.
@@ -155,7 +156,7 @@ func (a *attempt) decide() state.Record {
 		return a.record(state.PolicyChange{Kind: state.Idle, Code: reason.RunMissed, Reason: "the server's clock was set back, so the schedule starts again from now"})
 	}
 	schedule := a.parsed.Schedule
-	next := p.NextRun(schedule)
+	next := a.nextRun(p)
 	switch timed := !next.IsZero() && !next.After(a.wall); {
 	case !timed && !p.Requested && !schedule.Continuous() && !a.catchesUp():
 		if a.unsettled = (time.Time{}); !p.Owed.IsZero() && (p.Refresh.ID != 0 || p.Outcome.Kind == state.Blocked || p.Outcome.Queued) {

@@ -93,7 +93,7 @@ func mayPromote(p state.StoredPolicy) bool {
 // Parse returns the policies. It is too slow for the event loop.
 func (all Policies) Parse() (out []*Policy) {
 	for _, stored := range all.stored {
-		parsed, err := command.ParseStored(stored.Text)
+		parsed, err := command.ParseShared(stored.Text)
 		if err == nil && all.inPackage[parsed.Target.SingleCVE()] {
 			parsed, err = command.ParseStored(string(policy.ForPackageCVE([]byte(stored.Text))))
 		}

@@ -52,7 +52,7 @@ func TraceCauses(n *api.Overview, rollouts []explain.Status, policies []api.Stor
 
 func (c *Causes) tracePolicy(i int, stored *api.StoredPolicy, anyFault bool) {
 	code, outcome, cause := reason.Code(c.alerts[i].Code), reason.Code(stored.Code), &c.alerts[i].Lists.Cause
-	p, _ := command.ParseStored(stored.Policy) // an unreadable policy has an alert of its own
+	p, _ := command.ParseShared(stored.Policy) // an unreadable policy has an alert of its own
 	await := func(wanted bool) {
 		if wanted && p != nil {
 			c.awaited = append(c.awaited, &policyHosts{alert: i, policy: p, overdue: code == reason.CVEOverdue})

@@ -50,7 +50,7 @@ func (s *Service) StoredPolicies(ctx context.Context, wanted func(name string) b
 func describePolicy(name string, p state.StoredPolicy, active bool, wall time.Time) api.StoredPolicy {
 	out := api.StoredPolicy{Name: name, Policy: p.Text, By: p.By, KeyID: enrol.KeyOf(p.By), Applied: p.Applied, Rollout: p.Rollout, State: api.PolicyIdle,
 		Revision: state.Revision(p.Text), ApprovedBy: p.Approver.By, Reason: p.Outcome.Reason, Code: string(p.Outcome.Code), Since: p.Outcome.At}
-	if parsed, err := command.ParseStored(p.Text); err == nil { // otherwise the outcome has the error
+	if parsed, err := command.ParseShared(p.Text); err == nil { // otherwise the outcome has the error
 		next := p.NextRun(parsed.Schedule)
 		out.Target, out.Schedule, out.Next = parsed.Target.String(), parsed.Schedule.String(), parsed.RunAt(next).UTC()
 		if p.Suspended == "" {
