@@ -3,13 +3,13 @@ package policy
 import (
 	"errors"
 	"fmt"
-	"regexp"
 	"strings"
 	"time"
 
 	"github.com/robfig/cron/v3"
 
 	"github.com/afloat-project/afloat/internal/base/humanize"
+	"github.com/afloat-project/afloat/internal/base/lazy"
 )
 
 // Schedule says when a stored policy runs. The zero Schedule means once.
@@ -30,8 +30,8 @@ const (
 )
 
 var (
-	cronPattern  = regexp.MustCompile(`^((?:[0-9*?,/-]+\s+){3}[A-Za-z0-9*?,/-]+\s+[A-Za-z0-9*?,/#-]+)(\s+[A-Za-z+-][ -~]*)?$`)
-	cronZone     = regexp.MustCompile(`^(?:CRON_)?TZ=(\S+)\s+(.*)$`)
+	cronPattern  = lazy.Regexp(`^((?:[0-9*?,/-]+\s+){3}[A-Za-z0-9*?,/-]+\s+[A-Za-z0-9*?,/#-]+)(\s+[A-Za-z+-][ -~]*)?$`)
+	cronZone     = lazy.Regexp(`^(?:CRON_)?TZ=(\S+)\s+(.*)$`)
 	errNotAForm  = errors.New(scheduleForms)
 	cronShortcut = map[string]string{
 		"@hourly": "0 * * * *", "@daily": "0 0 * * *", "@midnight": "0 0 * * *", "@weekly": "0 0 * * 0",
@@ -60,7 +60,7 @@ func (s *Schedule) parse() (err error) {
 		return fmt.Errorf("too long: %d bytes (limit: %d)", len(s.text), maxSchedule)
 	}
 	text := strings.TrimSpace(s.text)
-	if m := cronZone.FindStringSubmatch(text); m != nil {
+	if m := cronZone().FindStringSubmatch(text); m != nil {
 		text = m[2] + " " + m[1]
 	}
 	if word, zone, _ := strings.Cut(text, " "); cronShortcut[strings.ToLower(word)] != "" {
@@ -68,7 +68,7 @@ func (s *Schedule) parse() (err error) {
 	}
 	var fields []string
 	var filter *monthly
-	if m := cronPattern.FindStringSubmatch(text); m != nil {
+	if m := cronPattern().FindStringSubmatch(text); m != nil {
 		fields = strings.Fields(m[1])
 		s.zone, err = humanize.ParseZone(m[2])
 	} else if text, filter, err = cutMonthly(text); err == nil {

@@ -3,19 +3,19 @@ package policy
 import (
 	"errors"
 	"fmt"
-	"regexp"
 	"strconv"
 	"strings"
 
 	"github.com/robfig/cron/v3"
 
 	"github.com/afloat-project/afloat/internal/base/humanize"
+	"github.com/afloat-project/afloat/internal/base/lazy"
 )
 
 var (
 	cronFieldNames = []string{"minute", "hour", "day of the month", "month", "day of the week"}
-	nthWeekday     = regexp.MustCompile(`(?i)^(\w+)(?:#([1-5])|#?L)$`)
-	weekdayRange   = regexp.MustCompile(`^(\w+)(?:-(\w+)(?:/([1-7]))?)?$`)
+	nthWeekday     = lazy.Regexp(`(?i)^(\w+)(?:#([1-5])|#?L)$`)
+	weekdayRange   = lazy.Regexp(`^(\w+)(?:-(\w+)(?:/([1-7]))?)?$`)
 )
 
 // cronStar is the bit that the cron library sets in a field that is unrestricted.
@@ -26,7 +26,7 @@ const cronStar = 1 << 63
 // eitherDay reports whether both day fields are restricted.
 func parseCron(fields []string) (times cron.Schedule, eitherDay bool, err error) {
 	week := 0
-	if m := nthWeekday.FindStringSubmatch(fields[4]); m != nil {
+	if m := nthWeekday().FindStringSubmatch(fields[4]); m != nil {
 		if fields[4], week = m[1], lastWeek; m[2] != "" {
 			week = int(m[2][0] - '0')
 		}
@@ -59,7 +59,7 @@ func parseCron(fields []string) (times cron.Schedule, eitherDay bool, err error)
 
 // numberedDays expands a day or a range of days to numbers from 0 to 6. It leaves other items to the library.
 func numberedDays(item string) string {
-	m := weekdayRange.FindStringSubmatch(item)
+	m := weekdayRange().FindStringSubmatch(item)
 	if m == nil {
 		return item
 	}

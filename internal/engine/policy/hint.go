@@ -2,13 +2,13 @@ package policy
 
 import (
 	"fmt"
-	"regexp"
 	"strings"
 
+	"github.com/afloat-project/afloat/internal/base/lazy"
 	"github.com/afloat-project/afloat/internal/base/syntax"
 )
 
-var onlyDays = regexp.MustCompile(`(?i)^(mon|tue|wed|thu|fri|sat|sun)[a-z]*(-[a-z]+)?$`)
+var onlyDays = lazy.Regexp(`(?i)^(mon|tue|wed|thu|fri|sat|sun)[a-z]*(-[a-z]+)?$`)
 
 // malformed is errorf for a value with wrong syntax. It names causes that are hard to see.
 func (t text) malformed(format string, args ...any) error {
@@ -23,7 +23,7 @@ func hiddenCause(s string) string {
 	if cause := syntax.HiddenCause(s); cause != "" {
 		return cause
 	}
-	if onlyDays.MatchString(strings.TrimSpace(s)) {
+	if onlyDays().MatchString(strings.TrimSpace(s)) {
 		return "a comma ends a value inside [ ], so put a value that has commas in quotes"
 	}
 	return ""

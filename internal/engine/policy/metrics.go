@@ -2,9 +2,10 @@ package policy
 
 import (
 	"cmp"
-	"regexp"
 	"strings"
 	"time"
+
+	"github.com/afloat-project/afloat/internal/base/lazy"
 )
 
 // Bounds of what a rollout may ask of a metrics store.
@@ -69,7 +70,7 @@ func (r rawMetric) read() (m Metric, err error) {
 }
 
 // matcher is one condition on a label, as Prometheus writes it.
-var matcher = regexp.MustCompile(`^\s*[a-zA-Z_][a-zA-Z0-9_]*\s*(=~|!~|!=|=)\s*"(?:[^"\\]|\\.)*"\s*(?:,|$)`)
+var matcher = lazy.Regexp(`^\s*[a-zA-Z_][a-zA-Z0-9_]*\s*(=~|!~|!=|=)\s*"(?:[^"\\]|\\.)*"\s*(?:,|$)`)
 
 // readAlerts reads service="shop", severity=~"page|critical".
 func (r rawMetric) readAlerts() (m Metric, err error) {
@@ -78,7 +79,7 @@ func (r rawMetric) readAlerts() (m Metric, err error) {
 		return m, r.Alerts.errorf("gate.metrics: alerts can be combined only with max and by, and is limited to %d characters", maxQuery)
 	}
 	for rest := r.Alerts.s; strings.TrimSpace(rest) != ""; {
-		one := matcher.FindString(rest)
+		one := matcher().FindString(rest)
 		if one == "" {
 			return m, r.Alerts.errorf("alerts %q: expected label matchers, such as service=\"shop\", severity=\"page\"", r.Alerts.s)
 		}

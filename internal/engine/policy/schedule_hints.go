@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"regexp"
 	"strings"
 	"time"
 
@@ -13,11 +12,11 @@ import (
 )
 
 var (
-	relativeDay = regexp.MustCompile(`([a-z]+) (after|following|before) (?:the |every |each )?(` + humanize.OrdinalForm + `) ([a-z]+)`)
+	relativeDay = lazy.Regexp(`([a-z]+) (after|following|before) (?:the |every |each )?(` + humanize.OrdinalForm + `) ([a-z]+)`)
 	dayOfMonth  = lazy.Regexp(`\b(?:day )?(\d{1,2}|first|last)(?:st|nd|rd|th)? (?:day )?of (?:the |each |every )?month|month(?:ly)?,? on (?:the |day )(\d{1,2})(?:st|nd|rd|th)?,? (?:at )?\d`)
-	quartzCron  = regexp.MustCompile(`^(?:cron\()?(?:[0-9*?,/-]+ ){3}(?:\S+ ){2}\S*[*?#]|^cron\(`)
+	quartzCron  = lazy.Regexp(`^(?:cron\()?(?:[0-9*?,/-]+ ){3}(?:\S+ ){2}\S*[*?#]|^cron\(`)
 	// quartzDay matches cron fields with a ? for the day of the month, and a weekday by number.
-	quartzDay = regexp.MustCompile(`\s\?\s+\S+\s+(?:\S*[,-])??([1-7])`)
+	quartzDay = lazy.Regexp(`\s\?\s+\S+\s+(?:\S*[,-])??([1-7])`)
 )
 
 // explainSchedule replaces the error of a schedule that is written in a common form which afloat lacks.
@@ -34,7 +33,7 @@ func explainSchedule(text string, err error) error {
 		return errors.New(`the last day of the month has no form: write a weekday, such as "last Fri 09:00", or a fixed day, such as "0 9 28 * *"`)
 	case m != nil:
 		return fmt.Errorf(`write a day of the month as cron fields, such as "0 9 %s * *" for 09:00`, strings.Replace(cmp.Or(m[1], m[2]), "first", "1", 1))
-	case quartzCron.MatchString(text):
+	case quartzCron().MatchString(text):
 		return errors.New(`expected five cron fields, without seconds or a year, such as "0 9 * * Tue"`)
 	}
 	return err
@@ -42,7 +41,7 @@ func explainSchedule(text string, err error) error {
 
 // offsetFormOf translates a phrase such as "thursday after 2nd tue", or returns "".
 func offsetFormOf(text string) string {
-	m := relativeDay.FindStringSubmatch(text)
+	m := relativeDay().FindStringSubmatch(text)
 	if m == nil {
 		return ""
 	}
@@ -71,7 +70,7 @@ func explainCronField(field string, err error) error {
 
 // quartzWarnings names a weekday whose number means another day in the syntax that it was copied from.
 func (s Schedule) quartzWarnings() []string {
-	m := quartzDay.FindStringSubmatch(s.text)
+	m := quartzDay().FindStringSubmatch(s.text)
 	if m == nil {
 		return nil
 	}

@@ -3,10 +3,10 @@ package policy
 import (
 	"cmp"
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
 
+	"github.com/afloat-project/afloat/internal/base/lazy"
 	"github.com/afloat-project/afloat/internal/base/syntax"
 	"github.com/afloat-project/afloat/internal/model/advisory"
 	"github.com/afloat-project/afloat/internal/model/cve"
@@ -67,17 +67,17 @@ func (t Target) Advisories() (ids []string) {
 	return ids
 }
 
-var advisoryLike = regexp.MustCompile(`(?i)^(CVE|DSA|DLA|ELA|USN|LSN|ALAS|(RH|EL|AL|RL|RX)[SBE]A)[-_]?\d{3}`)
+var advisoryLike = lazy.Regexp(`(?i)^(CVE|DSA|DLA|ELA|USN|LSN|ALAS|(RH|EL|AL|RL|RX)[SBE]A)[-_]?\d{3}`)
 
 // advisoryWarnings names the advisories that are read as package names, and so match nothing.
 func (p *Policy) advisoryWarnings() (all []string) {
 	for _, name := range p.Target.Names() {
-		if p.Target.Action == Packages && (packages.IsMalformedAdvisoryID(name) || advisoryLike.MatchString(name) && !packages.IsAdvisoryID(name)) {
+		if p.Target.Action == Packages && (packages.IsMalformedAdvisoryID(name) || advisoryLike().MatchString(name) && !packages.IsAdvisoryID(name)) {
 			all = append(all, fmt.Sprintf("warning: target.packages entry %q is read as the name of a package; security advisories have forms such as DSA-5724-1, RHSA-2024:4312 or CVE-2024-6387", name))
 		}
 	}
 	for _, entry := range p.Packages.Exclude {
-		if advisoryLike.MatchString(entry) || packages.IsAdvisoryID(entry) {
+		if advisoryLike().MatchString(entry) || packages.IsAdvisoryID(entry) {
 			all = append(all, fmt.Sprintf("warning: packages.exclude entry %q excludes nothing: entries are packages, not advisories; name the packages that it updates", entry))
 		}
 	}

@@ -5,11 +5,11 @@ import (
 	"cmp"
 	"errors"
 	"reflect"
-	"regexp"
 
 	"github.com/goccy/go-yaml"
 	"github.com/goccy/go-yaml/ast"
 
+	"github.com/afloat-project/afloat/internal/base/lazy"
 	"github.com/afloat-project/afloat/internal/base/syntax"
 )
 
@@ -75,12 +75,12 @@ func (w *rawWaves) UnmarshalYAML(n ast.Node) error {
 
 // marker matches directives and document markers. The reader's limits do not cover them, because
 // it drops them before parsing.
-var marker = regexp.MustCompile(`(?m)^(%|---|\.\.\.)`)
+var marker = lazy.Regexp(`(?m)^(%|---|\.\.\.)`)
 
 // storable reports whether text can be stored as it is: it means want both as a new and as a
 // stored policy, and is safe to print.
 func storable(text []byte, want *Policy) bool {
-	if bytes.ContainsFunc(text, IsControl) || marker.Match(bytes.TrimPrefix(text, []byte("---\n"))) {
+	if bytes.ContainsFunc(text, IsControl) || marker().Match(bytes.TrimPrefix(text, []byte("---\n"))) {
 		return false
 	}
 	if p, err := Parse(text); err != nil || !reflect.DeepEqual(p, want) {

@@ -3,7 +3,6 @@ package policy
 import (
 	"errors"
 	"math"
-	"regexp"
 	"strconv"
 	"strings"
 	"time"
@@ -97,21 +96,21 @@ func (t text) amount() (Amount, error) {
 }
 
 var (
-	ratePattern = regexp.MustCompile(`(?i)^(.*?)(?: (?:per|every) |/)(.*)$`)
-	unitAlone   = regexp.MustCompile(`^[A-Za-z]+$`)
+	ratePattern = lazy.Regexp(`(?i)^(.*?)(?: (?:per|every) |/)(.*)$`)
+	unitAlone   = lazy.Regexp(`^[A-Za-z]+$`)
 )
 
 // rate reads "60 per 30m", "2 per hour" or "2/h".
 func (t text) rate() (Rate, error) {
 	var n, word string
-	if m := ratePattern.FindStringSubmatch(t.s); m != nil {
+	if m := ratePattern().FindStringSubmatch(t.s); m != nil {
 		n, word = strings.TrimSpace(m[1]), strings.TrimSpace(m[2])
 	}
 	count, err := strconv.Atoi(n)
 	if err != nil || count < 1 {
 		return Rate{}, t.malformed("%q is not a rate such as 60 per 30m", t.s)
 	}
-	if unitAlone.MatchString(word) {
+	if unitAlone().MatchString(word) {
 		word = "1" + word
 	}
 	d, err := t.part(word).duration(0)

@@ -2,11 +2,11 @@ package policy
 
 import (
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
 	"time"
 
+	"github.com/afloat-project/afloat/internal/base/lazy"
 	"github.com/afloat-project/afloat/internal/base/syntax"
 	"github.com/afloat-project/afloat/internal/model/fleet"
 	"github.com/afloat-project/afloat/internal/model/pattern"
@@ -79,11 +79,11 @@ func (o *PackageOptions) IdleExclusions(pending []string) (warnings []string) {
 	return warnings
 }
 
-var keywordSpelling = regexp.MustCompile(`(?i)^(security|all)([ _-](updates?|upgrades?|patches|packages|only))?$`)
+var keywordSpelling = lazy.Regexp(`(?i)^(security|all)([ _-](updates?|upgrades?|patches|packages|only))?$`)
 
 // meantKeyword returns the keyword of target.packages of which name is another spelling, or "".
 func meantKeyword(name string) string {
-	if m := keywordSpelling.FindStringSubmatch(name); m != nil && name != strings.ToLower(m[1]) {
+	if m := keywordSpelling().FindStringSubmatch(name); m != nil && name != strings.ToLower(m[1]) {
 		return strings.ToLower(m[1])
 	}
 	return ""

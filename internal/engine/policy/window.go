@@ -4,11 +4,11 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"regexp"
 	"strings"
 	"time"
 
 	"github.com/afloat-project/afloat/internal/base/humanize"
+	"github.com/afloat-project/afloat/internal/base/lazy"
 )
 
 // Window is a weekly time in which hosts may start, in its own time zone, so
@@ -100,7 +100,7 @@ func (w Window) atFixedOffset(t time.Time) (open bool, until time.Time) {
 
 // ParseFreeze reads a freeze such as 2026-12-20..2027-01-03 Europe/Paris. A stored one may end before it begins.
 func ParseFreeze(s string, stored bool) (Freeze, error) {
-	ends := freezeSeparator.Split(strings.Join(strings.Fields(s), " "), 2)
+	ends := freezeSeparator().Split(strings.Join(strings.Fields(s), " "), 2)
 	first, err1 := humanize.ParseDateTime(ends[0])
 	last, err2 := humanize.ParseDateTime(ends[len(ends)-1])
 	switch err := cmp.Or(err1, err2); {
@@ -123,7 +123,7 @@ func ParseFreeze(s string, stored bool) (Freeze, error) {
 	return f, nil
 }
 
-var freezeSeparator = regexp.MustCompile(`(?i)\.\.\.?| (-|to|until|through) `)
+var freezeSeparator = lazy.Regexp(`(?i)\.\.\.?| (-|to|until|through) `)
 
 // Open says whether hosts may start at t by windows and freezes. If not, it
 // says what is in the way and when that ends.

@@ -27,7 +27,8 @@ var queryParameters = sync.OnceValues(func() (map[string][]string, error) {
 		Paths      map[string]map[string]struct{ Parameters []parameter }
 		Components struct{ Parameters map[string]parameter }
 	}
-	if err := yaml.Unmarshal([]byte(api.OpenAPI), &document); err != nil {
+	head, _, _ := strings.Cut(api.OpenAPI, "\n  schemas:\n") // they come last, and are most of the document
+	if err := yaml.Unmarshal([]byte(head), &document); err != nil {
 		return nil, err
 	}
 	known := map[string][]string{}
@@ -37,6 +38,9 @@ var queryParameters = sync.OnceValues(func() (map[string][]string, error) {
 			for _, p := range operation.Parameters {
 				if p.Ref != "" {
 					p = document.Components.Parameters[path.Base(p.Ref)]
+				}
+				if p.In == "" {
+					return nil, fmt.Errorf("the OpenAPI document does not define a parameter of %s before its schemas", pattern)
 				}
 				if p.In == "query" {
 					known[pattern] = append(known[pattern], p.Name)
