@@ -31,17 +31,23 @@ func (c *checker) truth() {
 }
 
 func (c *checker) trueBudget(r *rollout.Rollout, b policy.Budget) {
+	counts := func(h *host) bool {
+		_, grouped := h.labels[b.GroupBy]
+		return !h.away && (grouped || b.GroupBy == "") && b.Select.Matches(h.labels)
+	}
 	total, out, rescues := map[string]int{}, map[string]int{}, false
 	for i := range c.w.hosts {
-		h := &c.w.hosts[i]
-		value, ok := h.labels[b.GroupBy]
-		if h.away || b.GroupBy != "" && !ok || !b.Select.Matches(h.labels) {
-			continue
-		}
-		total[value]++
-		if h.outByOrder() && c.w.state.Host(h.id).Rollout == r.ID && !c.host(h.id).wasOut {
-			out[value]++
+		if h := &c.w.hosts[i]; h.outByOrder() && counts(h) && c.w.state.Host(h.id).Rollout == r.ID && !c.host(h.id).wasOut {
+			out[h.labels[b.GroupBy]]++
 			rescues = rescues || c.host(h.id).rescued
+		}
+	}
+	if len(out) == 0 {
+		return
+	}
+	for i := range c.w.hosts {
+		if h := &c.w.hosts[i]; counts(h) {
+			total[h.labels[b.GroupBy]]++
 		}
 	}
 	for value, n := range out {

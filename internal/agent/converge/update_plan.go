@@ -66,10 +66,15 @@ func (a Units) has(unit int) bool {
 }
 
 func (a Units) minus(b Units) Units { return slices.DeleteFunc(slices.Clone(a), b.has) }
-func (a Units) among(b Units) Units { return a.minus(a.minus(b)) }
+
+func (a Units) among(b Units) Units {
+	return slices.DeleteFunc(slices.Clone(a), func(unit int) bool { return !b.has(unit) })
+}
 
 func (a Units) plus(b Units) Units {
-	return slices.Compact(slices.Sorted(slices.Values(slices.Concat(a, b))))
+	all := slices.Concat(a, b)
+	slices.Sort(all)
+	return slices.Compact(all)
 }
 
 func (p *Plan) where(match func(PlanUnit) bool) (units Units) {

@@ -48,15 +48,21 @@ type Sample struct {
 // bets alike on each idea of what a small value is: hosts of different kinds need different ones.
 func Shift(batches []Batch, ratio float64) float64 {
 	bets := []float64{0.1, 0.2, 0.4, 0.7}
-	logs := make([]float64, len(bets)*bases)
+	logs, logBets := make([]float64, len(bets)*bases), make([]float64, len(bets))
+	for i, k := range bets {
+		logBets[i] = math.Log(k)
+	}
 	for _, b := range batches {
 		if len(b.Patched) == 0 { // no evidence either way, and small needs at least one sample
 			continue
 		}
+		patched := slices.Clone(b.Patched)
+		slices.SortFunc(patched, func(x, y Sample) int { return cmp.Compare(lot(x.Host), lot(y.Host)) })
 		for j, base := range b.small() {
-			for _, p := range b.places(ratio, base) {
+			for _, p := range b.places(patched, ratio, base) {
+				logP := math.Log(p)
 				for i, k := range bets {
-					logs[j*len(bets)+i] += math.Log(k) + (k-1)*math.Log(p)
+					logs[j*len(bets)+i] += logBets[i] + (k-1)*logP
 				}
 			}
 		}
@@ -69,18 +75,17 @@ func Shift(batches []Batch, ratio float64) float64 {
 	return most + math.Log(sum/float64(len(logs)))
 }
 
-// places are the p-values of a batch's patched hosts.
-func (b Batch) places(ratio, base float64) []float64 {
+// places are the p-values of a batch's patched hosts, which are given in the order of their lots.
+func (b Batch) places(patched []Sample, ratio, base float64) []float64 {
 	rise := func(s Sample) float64 { return math.Log((s.After + base) / (s.Before + base)) }
-	var among []float64
+	among := make([]float64, 0, len(b.Control)+len(patched))
 	for _, s := range b.Control {
 		among = append(among, rise(s))
 	}
 	slices.Sort(among)
-	patched := slices.SortedFunc(slices.Values(b.Patched), func(x, y Sample) int { return cmp.Compare(lot(x.Host), lot(y.Host)) })
-	var out []float64
+	out, logRatio := make([]float64, 0, len(patched)), math.Log(ratio)
 	for _, s := range patched {
-		is := rise(s) - math.Log(ratio)
+		is := rise(s) - logRatio
 		from, _ := slices.BinarySearch(among, is)
 		to, _ := slices.BinarySearchFunc(among[from:], is, func(a, b float64) int {
 			if a > b {

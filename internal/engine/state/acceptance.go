@@ -102,7 +102,7 @@ func (s *State) applyAcceptance(c Command, now time.Time) error {
 	if a == nil {
 		return fmt.Errorf("command %s without an acceptance: %w", c.Verb, rollout.ErrIllegal)
 	}
-	entries := slices.Clone(s.accepted.Entries)
+	entries := append(make([]AcceptanceEntry, 0, len(s.accepted.Entries)+1), s.accepted.Entries...)
 	for i, e := range entries {
 		switch {
 		case !e.InForce(now):

@@ -32,6 +32,9 @@ func (s *space) takes(n int) bool { *s -= space(n); return *s >= 0 }
 // Cut leaves out of the record what the log would not take, and says whether it
 // did. What is left out is still to be decided: the next turn finds it again.
 func (r *Record) Cut() bool {
+	if r.parts() == 0 && len(r.Moves) == 0 { // most turns decide nothing
+		return false
+	}
 	const names = 300 // bytes of JSON that the names of the lists take
 	left, parts := space(maxRecord-names-encoded(Record{Seq: r.Seq, At: r.At, Version: r.Version, Command: r.Command})), r.parts()
 	r.Adopts = fitting(&left, r.Adopts, func(a Adopt) int { return encoded(a) })
