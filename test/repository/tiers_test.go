@@ -25,6 +25,18 @@ func outputOf(t *testing.T, script string) string {
 	return string(out)
 }
 
+// tierLists has the results of commandsOf. Its tests do not run in parallel.
+var tierLists = map[string]string{}
+
+// commandsOf returns the go test commands of a tier. Listing them takes about a second.
+func commandsOf(t *testing.T, tier string) string {
+	t.Helper()
+	if tierLists[tier] == "" {
+		tierLists[tier] = outputOf(t, "scripts/test "+tier+" --list")
+	}
+	return tierLists[tier]
+}
+
 // fullRuns returns the directories whose tests these go test commands all run: without -short or
 // -run, and with another command that runs what -skip leaves out.
 func fullRuns(commands string) map[string]bool {
@@ -52,7 +64,7 @@ func TestNoTestFallsBetweenTiers(t *testing.T) {
 	if got := fullRuns("go -short ./a\ngo -run A ./b\ngo -skip B ./c\ngo -skip A ./d\ngo -race ./e\n"); got["a"] || got["b"] || got["c"] || !got["d"] || !got["e"] {
 		t.Fatalf("the control has these full runs: %v", got)
 	}
-	full := fullRuns(outputOf(t, "scripts/test test --list; scripts/test system --list"))
+	full := fullRuns(commandsOf(t, "test") + commandsOf(t, "system"))
 	suites := string(read(t, "../test/suites.mk"))
 	buildTag := regexp.MustCompile(`(?m)^//go:build (\w+)$`)
 	for _, file := range strings.Fields(outputOf(t, "find api cmd internal test tools -name testdata -prune -o -name '*_test.go' -print")) {
@@ -105,8 +117,8 @@ func TestSuitesNameExistingTests(t *testing.T) {
 
 // TestCombinedTierRunsBoth checks that make test SYSTEM=1, which CI runs, leaves out only repeated work.
 func TestCombinedTierRunsBoth(t *testing.T) {
-	combined := fullRuns(outputOf(t, "scripts/test all --list"))
-	for dir := range fullRuns(outputOf(t, "scripts/test test --list; scripts/test system --list")) {
+	combined := fullRuns(commandsOf(t, "all"))
+	for dir := range fullRuns(commandsOf(t, "test") + commandsOf(t, "system")) {
 		if !combined[dir] {
 			t.Errorf("scripts/test all has no full run of %s", dir)
 		}
@@ -141,7 +153,12 @@ func TestChangedFiles(t *testing.T) {
 }
 
 func TestPackagesWithGoroutinesAreRaced(t *testing.T) {
-	raced := strings.Fields(outputOf(t, "scripts/test all --list | grep -e ' -race '"))
+	var raced []string
+	for line := range strings.Lines(commandsOf(t, "all")) {
+		if strings.Contains(line, " -race ") {
+			raced = append(raced, strings.Fields(line)...)
+		}
+	}
 	const starters = `grep -rlE --include='*.go' --exclude='*_test.go' '^\s*go [[:alnum:]_.]+\(|\.Go\(' api cmd internal tools`
 	for _, file := range strings.Fields(outputOf(t, starters)) {
 		dir := path.Dir(file)
