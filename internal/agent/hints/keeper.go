@@ -125,7 +125,8 @@ func (k Keeper) look(ctx context.Context, l *Ledger, look Look) (err error) {
 func (l Ledger) open(jobsOnly bool) signals.Tallies {
 	return l.Tallies.Where(func(t signals.Tally) bool {
 		hasHint := slices.ContainsFunc(l.Hints, func(h Hint) bool { return h.Subject == t.Subject })
-		return t.IsOpen() && (!jobsOnly || hasHint || t.Kind == signals.Jobs)
+		mayRead := !jobsOnly || hasHint || t.Kind == signals.Jobs
+		return t.IsOpen() && mayRead
 	})
 }
 

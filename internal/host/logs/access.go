@@ -169,8 +169,8 @@ func (s Source) accessParser() (parser, error) {
 		if !fits || err != nil {
 			return e, false, false
 		}
-		// 501 and 505 are the client's doing.
-		fails := code/100 == 5 && code != 501 && code != 505 && !slices.Contains(s.Refusals, code)
+		byClient := code == 501 || code == 505 || slices.Contains(s.Refusals, code)
+		fails := code/100 == 5 && !byClient
 		if isOutcome := fails || code/100 == 2; !isOutcome || bytes.HasPrefix(v[agent], []byte(ownAgent)) {
 			return e, false, true
 		}

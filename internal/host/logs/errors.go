@@ -108,7 +108,8 @@ func (r Reader) NewErrors(ctx context.Context, sources []Source, of signals.Subj
 	}
 	files := slices.DeleteFunc(slices.Clone(sources), func(s Source) bool {
 		ofSites, ofLogins := s.Format == software.SiteErrors && of.Kind == signals.Requests, s.Format == software.LoginErrors && s.Unit == of.Unit
-		return !ofSites && !ofLogins || s.At.isEnd(s.File)
+		concerns := ofSites || ofLogins
+		return !concerns || s.At.isEnd(s.File)
 	})
 	for _, s := range files[:min(len(files), maxErrorFiles)] {
 		s.At.readBefore(s.File, errorBudget, before)
