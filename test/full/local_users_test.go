@@ -20,7 +20,7 @@ const crowdedImage = "--install=apache2,at,bind9,cron,haproxy,openssh-server,php
 const breached = 99
 
 // safeInRelease are the cases that release 0.3.0 passes too.
-var safeInRelease = []string{"agent-files", "real-dumps", "real-faults", "real-logs"}
+var safeInRelease = []string{"agent-files", "real-dumps", "real-faults", "real-logs", "unrestarted-test"}
 
 // crowdedHost returns a container with real services, an ordinary user, and no agent yet.
 func crowdedHost(t *testing.T) (*fleet, *lab.Host) {
