@@ -129,6 +129,7 @@ To prevent them, set "ceiling: observe" or create the stop file.`,
 			if err := errors.Join(err, c.enableHealthURL(cmd.Context(), output.Messages(cmd), program)); err != nil {
 				return err
 			}
+			c.offerChecks(cmd)
 			return output.Document(cmd, installedUnit{unitName, true, unit})
 		},
 	}

@@ -113,7 +113,7 @@ The host's administrator can always override the server:
 	}
 	root.PersistentFlags().AddFlagSet(c.settings.Flags)
 	root.AddCommand(c.join(), c.setServer(), c.run(), c.status(), c.apply(), c.sync(), c.revert(), c.unshield(), c.unpin(), c.busy(), c.anew(), c.withdrawals(), c.install(), c.handBack(), c.preflight(), c.probe(), c.healthURL(), c.exchange(), c.mark(), c.watchdog())
-	root.AddCommand(c.update(), c.undo(), c.unblock(), c.history(), c.trust(), c.follow())
+	root.AddCommand(c.update(), c.undo(), c.unblock(), c.history(), c.trust(), c.follow(), c.adoptCheck())
 	root.AddCommand(version.Command("", version.Protocols{Current: wire.Protocol, Oldest: wire.OldestProtocol, Wire: wire.Version}))
 	return root
 }

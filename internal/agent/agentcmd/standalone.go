@@ -74,6 +74,7 @@ func (c *commands) installStandalone(cmd *cobra.Command, program string, folder 
 			return err
 		}
 	}
+	defer c.offerChecks(cmd)
 	return output.Printf(cmd, t, "afloat-update.timer is enabled.\n%sTo see what it will install, run \"afloat-agent update --dry-run\".\n", describeStandalone(t.effective))
 }
 

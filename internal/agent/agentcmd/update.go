@@ -120,6 +120,7 @@ func (c *commands) preview(cmd *cobra.Command, u updateFlags) error {
 	if err != nil {
 		return err
 	}
+	defer c.offerChecks(cmd)
 	return output.Printf(cmd, p, "%s", p.Text(time.Now()))
 }
 

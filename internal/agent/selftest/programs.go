@@ -47,6 +47,8 @@ var programs = []program{
 	{name: "install", parsed: []string{"-d -D -m644 -oroot"}},
 	{name: "sync", parsed: []string{"-f --file-system"}},
 	{name: "sh"}, {name: "cat"}, {name: "flock"}, {name: "head"}, {name: "ldd"}, {name: "ln"}, {name: "rm"}, {name: "test"}, {name: "true"}, {name: "wc"},
+	{name: "unshare", listed: "--mount --net", advisory: true}, {name: "mount", advisory: true}, {name: "su", advisory: true},
+	{name: "setpriv", optional: true, listed: "--init-groups --no-new-privs --regid --reuid", advisory: true},
 	{name: "ip", optional: true, listed: "-j", help: []string{"-help"}, advisory: true},
 	{name: "nft", optional: true, listed: "--stateless --terse"},
 
