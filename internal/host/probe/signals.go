@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/afloat-project/afloat/internal/host/answer"
+	"github.com/afloat-project/afloat/internal/host/wayin"
 	"github.com/afloat-project/afloat/internal/model/signals"
 )
 
@@ -34,6 +35,7 @@ func (h *Host) checkers(q signals.Query) []checkerOf {
 	all := []checkerOf{
 		{signals.NextStart, nextStart{h}},
 		{signals.Answer, &answer.Checker{Root: h.Root, MayBeLost: excused}},
+		{signals.WayIn, wayin.Checker{Root: h.Root, Ask: h.Ask, ReadOnly: h.ReadOnly}},
 		{signals.Workloads, h.workloads()},
 	}
 	return slices.DeleteFunc(all, func(c checkerOf) bool { return q.Skip.HasKind(c.kind) })
