@@ -70,12 +70,23 @@ func (u *Updater) packagesIn(ctx context.Context, log string) []string {
 // PackagesOf returns the packages that have some files, in the order of the files. It opens none of them.
 func (u *Updater) PackagesOf(ctx context.Context, paths []string) (names []string) {
 	database, _ := u.Database()
-	owners := database.OwnersOfPaths(ctx, paths)
+	var spellings []string
 	for _, path := range paths {
+		if match := belowMergedUsr().FindStringSubmatch(path); match != nil {
+			spellings = append(spellings, match[1], "/usr"+match[1])
+		} else {
+			spellings = append(spellings, path)
+		}
+	}
+	owners := database.OwnersOfPaths(ctx, spellings)
+	for _, path := range spellings {
 		names = append(names, owners[path]...)
 	}
 	return names
 }
+
+// belowMergedUsr matches a path that is the same with and without /usr. dpkg knows only the one that a package has.
+var belowMergedUsr = lazy.Regexp(`^(?:/usr)?(/(?:s?bin|lib|lib64)/.*)`)
 
 // ChangeFault returns the evidence about an error of Change, and the error without the package
 // manager's output, which follows its first line.
