@@ -45,7 +45,7 @@ func (u *Updater) HintSuspects(ctx context.Context, sets []converge.InstalledSet
 		leads = [][]string{leads[0], f.Owners, modules, inServices}
 	} else if able {
 		needed, _ := dependencies.Needs(ctx, of.Unit, f.Owners, f.Libraries) // it only orders the suspects
-		leads = append(leads, needed)
+		leads = append(leads, needed, inServices)
 	}
 	rank := func(c pkgmgr.Change) int {
 		return slices.IndexFunc(append(leads, []string{c.Name}), func(names []string) bool { return slices.Contains(names, c.Name) })

@@ -44,8 +44,9 @@ var masks = []struct {
 }{
 	{lazy.Regexp(`(?:, client: |, referer: |\(request: ).*`), ""}, // what nginx, Apache and php-fpm add about the request
 	{lazy.Regexp(`^\[?(?:[A-Z][a-z]{2} |\d\d-[A-Z][a-z]{2})*[-\d/:.T ]*\d\]? |\[(?:pid|client|remote) [^]]*\] `), ""},
+	{lazy.Regexp(`Got error '(.*?)'?$`), "$1"}, // Apache quotes all that PHP has printed
 	{lazy.Regexp(`\?[^\s"]+`), ""},
-	{lazy.Regexp(`(?i)\b(user(?:name)?|login|account|set_id|[a-z]+ for(?: (?:invalid )?user)?)([ =:]+)\S+`), "$1$2*"},
+	{lazy.Regexp(`(?i)\b((?:user(?:name)?|account|set_id|[a-z]+ for(?: (?:invalid )?user)?)[ =:]+|login[ =])\S+`), "$1*"},
 	{lazy.Regexp(`\B'[^']*'|<[^>]*>|\S+@\S+|/(?:home/|~)[^/\s]+|\S+%[0-9a-fA-F]{2}\S*`), "*"},
 	{lazy.Regexp(`\b\([^)]+\)`), "(*)"}, // as in imap(alice)
 	{lazy.Regexp(`\b[0-9a-fA-F]*:[0-9a-fA-F]*:[0-9a-fA-F:]*[0-9a-fA-F]\b|\b[0-9a-f]{8,}\b|\b\d+(?:\.\d+){3}\b|\b\d{3,}\b|\*\d+\b|\b\d+#\d+\b`), "N"},

@@ -205,7 +205,9 @@ func TestErrorsTellNothingOfClients(t *testing.T) {
 		`[Mon Jan 04 12:00:00.123456 2027] [proxy:error] [pid 9:tid 10] [client 192.0.2.1:5] AH00898: cannot reach /a?s=secret, referer: http://a/?secret`:                     `[proxy:error] AH00898: cannot reach /a`,
 		`[04-Jan-2027 12:00:00] WARNING: [pool www] child 2951 exited on signal 11 (SIGSEGV)`:                                                                                  `WARNING: [pool www] child N exited on signal 11 (SIGSEGV)`,
 		`imap(alice)<9><x>: Error: cannot open /home/alice/mail for user alice from 192.0.2.1`:                                                                                 `imap(*)**: Error: cannot open */mail for user * from N`,
-		"error: \x1b[2J": "error: ?[2J",
+		`[proxy_fcgi:error] AH01071: Got error 'PHP message: no levenshtein()', referer: x`:                                                                                    `[proxy_fcgi:error] AH01071: PHP message: no levenshtein()`,
+		`imap-login: Error: login=alice`: `imap-login: Error: login=*`,
+		"error: \x1b[2J":                 "error: ?[2J",
 	} {
 		if got := kindOf(line); got != want {
 			t.Errorf("got  %s\nwant %s", got, want)
