@@ -6847,6 +6847,36 @@ components:
         - undoing
         - unknown
         - healthy
+    HostHint:
+      description: HostHint says that other people's requests, logins or jobs worked before an update of a host, and now only fail.
+      type: object
+      required:
+        - kind
+        - name
+      properties:
+        kind:
+          description: "`kind` is \"answer\", \"way-in\" or \"workloads\" for a check, and \"requests\", \"logins\" or \"jobs\" for a hint."
+          type: string
+        unit:
+          description: "`unit` is the service that it belongs to, if any."
+          type: string
+        name:
+          description: "`name` is text that tells it from the others of its kind and unit."
+          type: string
+        nonce:
+          description: "`nonce` identifies the order that it has followed."
+          type: string
+        detail:
+          description: "`detail` is text that gives the evidence."
+          type: string
+        errors:
+          description: "`errors` has new kinds of error lines of the service."
+          type: string
+        suspects:
+          description: "`suspects` are the packages that may be the cause, the likeliest first."
+          type: array
+          items:
+            $ref: "#/components/schemas/PackageVersion"
     HostPause:
       description: HostPause says that no rollout starts a change on a host. Reverts still reach it.
       type: object
@@ -6949,6 +6979,37 @@ components:
           type: array
           items:
             type: string
+    HostSeen:
+      description: HostSeen is what the built-in checks have shown of a host's last package update. Each list has at most 32 entries.
+      type: object
+      properties:
+        nonce:
+          description: "`nonce` identifies the order."
+          type: string
+        working:
+          description: "`working` is what worked before the update and after it."
+          type: array
+          items:
+            $ref: "#/components/schemas/Signal"
+        more:
+          description: "`more` is the number of those that `working` has no room for."
+          type: integer
+          format: int64
+        unchecked:
+          description: "`unchecked` are the restarted services that no built-in check covers."
+          type: array
+          items:
+            type: string
+        untested:
+          description: "`untested` are the restarted services whose configuration test gave no result."
+          type: array
+          items:
+            type: string
+        workloads:
+          $ref: "#/components/schemas/RevivedWorkloads"
+        policy_checks:
+          description: "`policy_checks` is set if the update has passed the checks of its policy too."
+          type: boolean
     HostServices:
       description: HostServices describes the running services of a host.
       type: object
@@ -9212,6 +9273,15 @@ components:
           type: array
           items:
             $ref: "#/components/schemas/HostTrouble"
+        hints:
+          description: "`hints` are the requests, logins and jobs that have only failed since a package update. Agents up to 0.3.1 report none."
+          type: array
+          items:
+            $ref: "#/components/schemas/HostHint"
+        seen:
+          description: "`seen` is absent for agents up to 0.3.1, in lists of hosts, and unless the last package update has passed its health checks."
+          allOf:
+            - $ref: "#/components/schemas/HostSeen"
         services:
           description: "`services` is absent for older agents, and in lists of hosts."
           allOf:
@@ -9554,6 +9624,20 @@ components:
         urgent:
           description: "`urgent` reverts at once where a second operator is required. The revert then awaits their confirmation."
           type: boolean
+    RevivedWorkloads:
+      description: RevivedWorkloads is what has become of the containers and guests that an update has stopped.
+      type: object
+      properties:
+        started:
+          description: "`started` are those that the agent has started again."
+          type: array
+          items:
+            type: string
+        ended:
+          description: "`ended` are those that it has left down, such as one-offs."
+          type: array
+          items:
+            type: string
     RevokeHostRequest:
       description: RevokeHostRequest revokes the credentials of one host, or of those that Select and OfflineSeconds choose.
       type: object
@@ -9881,6 +9965,15 @@ components:
           description: "`restarts` says which units it has restarted, and which it has left with old code."
           allOf:
             - $ref: "#/components/schemas/RolloutRestarts"
+        seen:
+          description: "`seen` says what was seen to work after its package updates, and which restarted services nothing checked."
+          allOf:
+            - $ref: "#/components/schemas/RolloutSeen"
+        hints:
+          description: "`hints` are the requests, logins and jobs that have only failed after its package updates, oldest first. Limit: 32."
+          type: array
+          items:
+            $ref: "#/components/schemas/RolloutHint"
         stalled:
           description: "`stalled` is text that says why the rollout has been unable to start a host for close to an hour."
           type: string
@@ -10178,6 +10271,15 @@ components:
           description: "`restarts` says which units it has restarted, and which it has left with old code."
           allOf:
             - $ref: "#/components/schemas/RolloutRestarts"
+        seen:
+          description: "`seen` says what was seen to work after its package updates, and which restarted services nothing checked."
+          allOf:
+            - $ref: "#/components/schemas/RolloutSeen"
+        hints:
+          description: "`hints` are the requests, logins and jobs that have only failed after its package updates, oldest first. Limit: 32."
+          type: array
+          items:
+            $ref: "#/components/schemas/RolloutHint"
         stalled:
           description: "`stalled` is text that says why the rollout has been unable to start a host for close to an hour."
           type: string
@@ -10316,6 +10418,63 @@ components:
           type: integer
           format: int64
           minimum: 0
+    RolloutHint:
+      description: RolloutHint is a hint that has followed the updates of a rollout. It undoes nothing, and blocks nothing.
+      type: object
+      required:
+        - kind
+        - name
+        - since
+        - hosts
+        - suspects
+        - undo
+      properties:
+        kind:
+          description: "`kind` is \"answer\", \"way-in\" or \"workloads\" for a check, and \"requests\", \"logins\" or \"jobs\" for a hint."
+          type: string
+        unit:
+          description: "`unit` is the service that it belongs to, if any."
+          type: string
+        name:
+          description: "`name` is text that tells it from the others of its kind and unit."
+          type: string
+        since:
+          description: "`since` is when the first host reported it."
+          type: string
+          format: date-time
+        hosts:
+          description: "`hosts` are the names of the first hosts that reported it. Limit: 8."
+          type: array
+          items:
+            type: string
+          nullable: true
+        detail:
+          description: "`detail` is text that gives the first host's evidence."
+          type: string
+        errors:
+          description: "`errors` has new kinds of error lines of the service on that host."
+          type: string
+        suspects:
+          description: "`suspects` are the updates that may be the cause, as SOURCE=VERSION, the likeliest first."
+          type: array
+          items:
+            type: string
+          nullable: true
+        shared:
+          description: "`shared` is set if a host with none of those suspects has reported it too. It then holds nothing."
+          type: boolean
+        held:
+          description: "`held` are the updates that it holds, or has held."
+          type: array
+          items:
+            type: string
+        held_until:
+          description: "`held_until` is when that hold ends at the latest. It is absent once the hold has ended."
+          type: string
+          format: date-time
+        undo:
+          description: "`undo` is the command that takes the likeliest suspect back."
+          type: string
     RolloutHost:
       description: RolloutHost is a host in a rollout.
       type: object
@@ -10430,6 +10589,31 @@ components:
           description: "`crashed` is the number of hosts that crashed with the change."
           type: integer
           format: int64
+    RolloutSeen:
+      description: RolloutSeen counts the hosts of a package rollout by what was seen to work after their update.
+      type: object
+      properties:
+        working:
+          description: "`working` is what the built-in checks have seen to work."
+          type: array
+          items:
+            $ref: "#/components/schemas/SignalHosts"
+        policy_checks:
+          description: "`policy_checks` is the number of hosts that have passed the policy's checks."
+          type: integer
+          format: int64
+        unchecked:
+          description: "`unchecked` are the restarted services that no built-in check covers, on hosts that ran no check of the policy."
+          type: array
+          items:
+            $ref: "#/components/schemas/UnitHosts"
+        unknown:
+          description: "`unknown` is the number of hosts whose agent is too old to report this."
+          type: integer
+          format: int64
+        truncated:
+          description: "`truncated` is set if a list has reached its limit of 400 entries."
+          type: boolean
     RolloutState:
       description: |-
         RolloutState is the state of a rollout.
@@ -10935,6 +11119,40 @@ components:
           description: "`expires` is when the link stops working."
           type: string
           format: date-time
+    Signal:
+      description: Signal is one thing that works or fails, such as a site, a login or a job.
+      type: object
+      required:
+        - kind
+        - name
+      properties:
+        kind:
+          description: "`kind` is \"answer\", \"way-in\" or \"workloads\" for a check, and \"requests\", \"logins\" or \"jobs\" for a hint."
+          type: string
+        unit:
+          description: "`unit` is the service that it belongs to, if any."
+          type: string
+        name:
+          description: "`name` is text that tells it from the others of its kind and unit."
+          type: string
+    SignalHosts:
+      description: SignalHosts is something that works, with a number of hosts.
+      type: object
+      required:
+        - kind
+        - name
+        - hosts
+      properties:
+        kind:
+          description: "`kind` is that of a Signal."
+          type: string
+        name:
+          description: "`name` is the unit. If there is none, it is the name of the signal, such as \"sudo\"."
+          type: string
+        hosts:
+          description: "`hosts` is the number of hosts."
+          type: integer
+          format: int64
     Source:
       description: Source is a diff from which a live patch was built.
       type: object

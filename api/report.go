@@ -87,6 +87,10 @@ type Report struct {
 	UpdateResult *UpdateResult `json:"update_result,omitempty"`
 	// Troubles are the lasting symptoms within the watch period of package updates. Older agents report none.
 	Troubles []HostTrouble `json:"troubles,omitempty"`
+	// Hints are the requests, logins and jobs that have only failed since a package update. Agents up to 0.3.1 report none.
+	Hints []HostHint `json:"hints,omitempty"`
+	// Seen is absent for agents up to 0.3.1, in lists of hosts, and unless the last package update has passed its health checks.
+	Seen *HostSeen `json:"seen,omitempty"`
 	// Services is absent for older agents, and in lists of hosts.
 	Services *HostServices `json:"services,omitempty"`
 	// Restarts is absent unless the current order has restarted services, or left some with old code.

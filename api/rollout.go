@@ -199,6 +199,10 @@ type Rollout struct {
 	Obstacles []UpdateObstacle `json:"obstacles,omitempty"`
 	// Restarts says which units it has restarted, and which it has left with old code.
 	Restarts *RolloutRestarts `json:"restarts,omitempty"`
+	// Seen says what was seen to work after its package updates, and which restarted services nothing checked.
+	Seen *RolloutSeen `json:"seen,omitempty"`
+	// Hints are the requests, logins and jobs that have only failed after its package updates, oldest first. Limit: 32.
+	Hints []RolloutHint `json:"hints,omitempty"`
 	// Stalled is text that says why the rollout has been unable to start a host for close to an hour.
 	Stalled string `json:"stalled,omitempty"`
 	// StalledCode is the reason code of Stalled, such as "budget" or "load-unknown".

@@ -53,6 +53,9 @@ func (a *Agent) publish(ctx context.Context) {
 		for i := range r.Troubles {
 			r.Troubles[i].UnitLog = withheld(r.Troubles[i].UnitLog, unitLogWithheld)
 		}
+		for i := range r.Hints {
+			r.Hints[i].Errors = withheld(r.Hints[i].Errors, "(withheld; see the service's log on the host)")
+		}
 	}
 	r.History = &wire.History{} // addUpdates leaves room for it
 	a.addServices(&r)
@@ -88,6 +91,7 @@ func Describe(j converge.Journal, o converge.Observed, now time.Duration, last c
 	}
 	r.UpdateResult, r.Code = j.Outcome(&o, last)
 	r.Restarts, r.Down, r.Troubles = j.Restarts(), j.Down(&o, last), j.Troubles(&o)
+	r.Hints, r.Seen = wire.FitHints(o.Update.Hints), j.Seen()
 	if order.Local != 0 {
 		r.Reason = strings.TrimSuffix("local override by the host's administrator: "+r.Reason, ": ")
 	}

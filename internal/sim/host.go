@@ -342,7 +342,7 @@ func (h *host) report(s *shard, now time.Duration) *wire.Report {
 	r.Epoch, r.Generation, r.Nonce, r.Mode = h.j.Epoch, h.j.Desired.Generation, h.j.LastExecuted, converge.Mode(h.j.Desired, h.group.ceiling())
 	r.Phase, r.Reason, r.Crashes = cmp.Or(h.last.Phase, wire.PhaseIdle), h.last.Reason, h.j.Recent(h.wall(s, now).Add(-7*24*time.Hour))
 	h.describe(s, r, now)
-	h.describeServices(s, r)
+	h.describeServices(s, r, now)
 	h.describeServing(s, r)
 	r.Health = h.health(s, now)
 	if r.PolicyChecks = h.checkSupport(); h.pkgs != nil || h.checked != nil {
@@ -353,7 +353,7 @@ func (h *host) report(s *shard, now time.Duration) *wire.Report {
 		r.GuardsReverts = !h.released()
 		o := h.observe(s, now)
 		r.UpdateResult, r.Code = h.j.Outcome(o, converge.Action{Phase: h.last.Phase, Reason: h.last.Reason, Code: h.last.Code})
-		r.Troubles = h.j.Troubles(o)
+		r.Troubles, r.Hints = h.j.Troubles(o), o.Update.Hints
 	}
 	if h.released() {
 		asReleased(r)

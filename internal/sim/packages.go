@@ -9,6 +9,7 @@ import (
 	"github.com/afloat-project/afloat/internal/agent/converge"
 	"github.com/afloat-project/afloat/internal/base/reason"
 	"github.com/afloat-project/afloat/internal/model/packages"
+	"github.com/afloat-project/afloat/internal/model/signals"
 	"github.com/afloat-project/afloat/internal/model/wire"
 )
 
@@ -54,6 +55,7 @@ type hostPackages struct {
 	needs      map[string]string         // the versions that its application cannot go back from
 	disturbed  [disturbances]span
 	watch      hostWatch
+	hints      []signals.Hint
 
 	offered      *packages.Set
 	transactions []transaction      // oldest first

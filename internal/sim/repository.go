@@ -43,13 +43,23 @@ type Defect struct {
 	Name, Version, Hosts string
 	// After is how long the version works after its installation.
 	After time.Duration
-	// Hidden is set if only a policy's checks fail.
-	Hidden bool
+	Shows Shows
 	// Lasting is set if the failure outlasts the version, until the host is repaired.
 	Lasting bool
 	// Log is what the package's service logs. If it is set, that service fails even if After is zero.
 	Log string
 }
+
+// Shows is what finds a defect.
+type Shows int
+
+// The values of Shows.
+const (
+	InHealth Shows = iota // the host's health checks fail
+	InChecks              // only a policy's checks fail
+	InSite                // only the front page fails, which the agent requests by itself
+	InLog                 // only a page fails that clients request, which is a hint
+)
 
 func (d Defect) concerns(host, name, version string) bool {
 	return d.Name == name && Match(d.Version, version) && Match(d.Hosts, host)

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/afloat-project/afloat/internal/base/reason"
 	"github.com/afloat-project/afloat/internal/model/packages"
@@ -27,9 +28,10 @@ func (h *host) unit() string {
 // hostServices is what the orders of a host have done to its services.
 type hostServices struct {
 	unit string // cache of host.unit
-	// nonce is the last order that was taken into account, and restarts its result or nil.
+	// nonce is the last order that was taken into account, and restarts and seen are its results or nil.
 	nonce    string
 	restarts *wire.Restarts
+	seen     *wire.Seen
 	// exempt are the units that a policy has left with old code during boot.
 	exempt []string
 	boot   string
@@ -50,7 +52,7 @@ func runningServices(unit string, changing []string) []restart.Service {
 }
 
 // describeServices completes the report of a host that has packages. Alike hosts share one description.
-func (h *host) describeServices(s *shard, r *wire.Report) {
+func (h *host) describeServices(s *shard, r *wire.Report, now time.Duration) {
 	if h.pkgs == nil || h.pkgs.faults.ChecksUnknown {
 		return
 	}
@@ -58,9 +60,9 @@ func (h *host) describeServices(s *shard, r *wire.Report) {
 	if own.boot != r.Boot {
 		own.boot, own.exempt = r.Boot, nil
 	}
-	h.noteRestarts(r)
+	h.noteRestarts(r, now)
 	if own.nonce == h.j.Desired.Nonce {
-		r.Restarts = own.restarts
+		r.Restarts, r.Seen = own.restarts, own.seen
 	}
 	stale := slices.Concat(r.Pending.Restart, own.exempt)
 	key := servicesKey{h.unit(), r.Updates.Digest, strings.Join(stale, " ")}
@@ -88,7 +90,7 @@ func describeServices(unit string, l *packages.List, stale []string) *wire.Servi
 }
 
 // noteRestarts works out what the current order has restarted, once the host has carried it out.
-func (h *host) noteRestarts(r *wire.Report) {
+func (h *host) noteRestarts(r *wire.Report, now time.Duration) {
 	d, own := &h.j.Desired, &h.pkgs.services
 	done := r.Phase == wire.PhaseWarming || r.Phase == wire.PhaseApplied || r.Phase == wire.PhaseIdle
 	if !done || d.Nonce == "" || d.Nonce != r.Nonce || d.Nonce == own.nonce {
@@ -105,7 +107,7 @@ func (h *host) noteRestarts(r *wire.Report) {
 		}
 	default:
 	}
-	own.nonce, own.restarts = d.Nonce, nil
+	own.nonce, own.restarts, own.seen = d.Nonce, nil, h.seenAfter(d, o.Restart, now)
 	if len(o.Restart)+len(o.Left) > 0 {
 		own.restarts = &wire.Restarts{Nonce: d.Nonce, Outcome: o}
 	}

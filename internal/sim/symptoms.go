@@ -25,6 +25,8 @@ const (
 	ServiceFails
 	// ServiceStopped is a clean stop by a backup or a deployment, which starts the service again at its end.
 	ServiceStopped
+	// SiteOutage is an Outage in which the front page gives errors too.
+	SiteOutage
 	disturbances
 )
 
@@ -119,7 +121,7 @@ func (h *host) awaitDefects(s *shard, name string, now time.Duration) {
 func (p *hostPackages) breaksAt(name string) time.Duration {
 	at := never
 	p.defectsOf(name, func(d Defect, shows time.Duration) {
-		if !d.Hidden && p.version(name) != (mirror{Repository: p.repository, host: p.name}).base(name) {
+		if d.Shows == InHealth && p.version(name) != (mirror{Repository: p.repository, host: p.name}).base(name) {
 			at = min(at, shows)
 		}
 	})
@@ -129,7 +131,7 @@ func (p *hostPackages) breaksAt(name string) time.Duration {
 // servesErrors reports whether an installed version has a defect that only a policy's checks find.
 func (p *hostPackages) servesErrors(now time.Duration) bool {
 	return slices.ContainsFunc(p.repository.defects, func(d Defect) bool {
-		if !d.Hidden {
+		if d.Shows != InChecks {
 			return false
 		}
 		i, updated := p.installed[d.Name]

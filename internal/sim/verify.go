@@ -122,6 +122,8 @@ func (h *host) examine(s *shard, now time.Duration) (e evidence.Examination, fau
 			e.Wrong = verdict.Observe(verdict.PolicyCheck, "", checks.Checks[0].Failure(checkFails))
 			e.Final = !checks.Reverting && !h.disturbed(s, now)
 		}
+	case h.siteFails(now):
+		e = h.examineSite(e, baseline, now)
 	}
 	return e, fault
 }

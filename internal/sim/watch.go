@@ -35,12 +35,13 @@ func (h *host) watch(s *shard, now time.Duration) (changed bool) {
 		w.Troubles = nil
 	case h.j.Turning != converge.TurningNot || h.j.Acting():
 		w.Watch, w.looked, w.next = w.Interrupted(), now, 0
-	case !w.Quiet() || h.broken(now) || h.failsChecks(s, now):
+	case !w.Quiet() || h.broken(now) || h.failsChecks(s, now) || h.siteFails(now):
 		h.look(s, now)
 	default:
 		w.next = 0
 	}
-	return !before.SameTroubles(w.Watch) || before.Undecided() != w.Undecided()
+	hintsChanged := h.followHints(s, now)
+	return hintsChanged || !before.SameTroubles(w.Watch) || before.Undecided() != w.Undecided()
 }
 
 // look works out what the next look will find. It plays that look if it is due, and otherwise schedules it.
@@ -121,7 +122,11 @@ func (h *host) lookAt(s *shard, sets []converge.InstalledSet, now time.Duration)
 			l.Symptoms, l.Failed = append(l.Symptoms, observationOf(f)...), append(l.Failed, f.Service)
 		}
 	}
+	l.Checks = append(l.Checks, h.watchSite(baseline, now)...)
 	l.FaultOf = func(s verdict.Symptom) converge.Fault {
+		if s.Code.OfSignal() { // the site uses every package
+			return converge.Fault{Symptom: s}
+		}
 		return faults[slices.IndexFunc(faults, func(f converge.Fault) bool { return f.Service == s.Unit })]
 	}
 	l.Stops = w.RelevantStops(h.foreignStops(0, now), l.Elapsed)
@@ -138,5 +143,6 @@ func (h *host) lookAt(s *shard, sets []converge.InstalledSet, now time.Duration)
 func (h *host) observeWatch(u *converge.UpdateStatus) {
 	if h.pkgs != nil {
 		u.Troubles, u.Undecided = slices.Clip(h.pkgs.watch.Troubles), h.pkgs.watch.Undecided()
+		u.Hints = h.pkgs.hints
 	}
 }

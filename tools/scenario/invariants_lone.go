@@ -115,7 +115,7 @@ func (a *auditor) judgeBadVersion(h *loneHost, run *loneRun, p packages.Package,
 // canSee reports whether a run had to notice a defect. Nothing looks at a lone host once its watch is over,
 // and the first failure in rotation ends the watch of all its updates.
 func (h *loneHost) canSee(d sim.Defect, run *loneRun) bool {
-	unchecked := d.Hidden && len(h.checks) == 0
+	unchecked := d.Shows == sim.InChecks && len(h.checks) == 0 || d.Shows == sim.InLog
 	downBefore := d.After > 0 && slices.Contains(h.dead, d.Name)
 	if unchecked || downBefore {
 		return false

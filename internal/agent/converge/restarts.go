@@ -66,6 +66,17 @@ func (j *Journal) Restarts() *wire.Restarts {
 	return &wire.Restarts{Nonce: a.Nonce, Outcome: o}
 }
 
+// Seen returns Report.Seen.
+func (j *Journal) Seen() *wire.Seen {
+	u, a := j.Update, j.OrderedAction
+	passed := u != nil && (u.Step == StepWatch || u.Step == StepDone)
+	if !passed || a == nil || a.Nonce != u.Nonce {
+		return nil
+	}
+	passedChecks := len(j.ActionChecks.Checks) > 0 && !u.Persisted
+	return wire.SeenOf(u.Nonce, u.Seen, passedChecks)
+}
+
 // UnitsOf returns the units in the Run of a services action, which has the form "UNIT=RUN UNIT=RUN".
 func UnitsOf(run string) (units []string) {
 	for entry := range strings.FieldsSeq(run) {

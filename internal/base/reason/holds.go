@@ -25,6 +25,7 @@ var (
 	RuleKernelFault      = Hold.define("kernel-fault", "A patched host reported a kernel fault over netconsole.", seeConsoles)
 	RuleUpdateUnhealthy  = Hold.define("update-unhealthy", "Hosts failed their health checks after a package update.", seeHosts)
 	RuleUpdateSymptom    = Hold.define("update-symptom", "A host has a lasting symptom within the watch period of its package updates.", "Run `afloat host explain`. afloat tests the suspicion with an undo, and the hold ends with the symptom.")
+	RuleUpdateHint       = Hold.define("update-hint", "Requests, logins or jobs that worked before a package update now only fail. If two hosts report that, the suspected updates wait for up to a day.", "Read the hint with `afloat rollout status`. If an update is the cause, run `afloat undo PACKAGE`.")
 	RuleWaveFailures     = Hold.define("wave-failures", "More hosts failed in a wave than the policy allows.", seeHosts)
 	RuleMetrics          = Hold.define("metrics", "A metric in `gate.metrics` is over its limit or cannot be checked.", "Check the metric. The hold ends when its cause does.")
 	RuleResourceUse      = Hold.define("resource-use", "Changed hosts use far more resources than before and than unchanged hosts.", "Revert the rollout, or resume it if the rise is expected.")

@@ -11,6 +11,7 @@ import (
 	"github.com/afloat-project/afloat/api"
 	"github.com/afloat-project/afloat/internal/base/humanize"
 	"github.com/afloat-project/afloat/internal/base/output"
+	"github.com/afloat-project/afloat/internal/base/reason"
 	"github.com/afloat-project/afloat/internal/cli/cmdutil"
 	"github.com/afloat-project/afloat/internal/cli/needcmd"
 	"github.com/afloat-project/afloat/internal/model/fleet"
@@ -105,6 +106,8 @@ func explanation(e api.Explanation, now time.Time) string {
 		f.add("Vendor", vendorLines(r.Vendor)...)
 		f.add("Reported", updates(*r)...)
 		f.add("Restarted", view.LastRestarts(r))
+		f.add("Checks", view.SeenLines(r)...)
+		f.add("Hints", view.HintLines(r)...)
 		if r.Services != nil {
 			f.add("Old code", staleLines(e.StaleServices)...)
 		}
@@ -156,6 +159,9 @@ func addCauses(f *fields, e api.Explanation) {
 	f.add("Reason", causes[0].Text)
 	f.add("Ends when", causes[0].EndsWhen)
 	for _, c := range causes[1:] {
+		if reason.Code(c.Code) == reason.RuleUpdateHint && e.Host.Report != nil && len(e.Host.Report.Hints) > 0 { // the field Hints has it
+			continue
+		}
 		// The first cause may already quote the agent.
 		if r := e.Host.Report; r == nil || r.Reason == "" || !strings.HasSuffix(c.Text, r.Reason) || !strings.Contains(causes[0].Text, r.Reason) {
 			f.add("Note", c.Text)

@@ -16,7 +16,7 @@ type step struct{ command, purpose string }
 
 // nextCommands returns the commands that can be pasted into a shell.
 func nextCommands(d api.RolloutDetail) (lines []string) {
-	steps, width := slices.Concat(pauseSteps(d.Held), nextSteps(d), exclusion(d.Rollout)), 0
+	steps, width := slices.Concat(undoSteps(d.Rollout), pauseSteps(d.Held), nextSteps(d), exclusion(d.Rollout)), 0
 	for _, s := range steps {
 		width = max(width, len(s.command))
 	}
@@ -41,6 +41,8 @@ func nextSteps(d api.RolloutDetail) []step {
 		return []step{do("resume", "approve it, as another operator"), abort(api.RevertKeep, "or cancel it")}
 	case code == reason.RuleWaveApproval:
 		return []step{do("promote", "approve the next wave"), do("revert", "or take the change back"), abort(api.RevertKeep, "or end it and keep the change")}
+	case d.Can(api.VerbResume) && code == reason.RuleUpdateHint:
+		return []step{do("resume", "continue now, in spite of the hint")}
 	case d.Can(api.VerbResume) && unblockFailed(d) != "":
 		return blockedSteps(d)
 	case d.Can(api.VerbResume) && code == reason.Operator:

@@ -3,6 +3,7 @@ package fleetcmd
 import (
 	"context"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -24,7 +25,8 @@ Lines fit 120 columns. -o wide does not wrap them, and names every fix that no p
 The exit code is 2 if something needs attention, and 0 otherwise. A fix that
 hosts lack needs attention if it is stuck or past its deadline, or if its CVE
 is known to be exploited and nothing is applying it. Accepted fixes are only
-counted, like updates that a policy or the host excludes.`,
+counted, like updates that a policy or the host excludes. A hint is shown, but
+changes the exit code only while it holds a rollout.`,
 		Example: `  afloat status
   afloat status -o json`,
 		GroupID: "fleet", Args: cobra.NoArgs}
@@ -39,7 +41,7 @@ counted, like updates that a policy or the host excludes.`,
 			return output.Document(cmd, n)
 		}
 		printStatus(cmd.OutOrStdout(), n, output.Of(cmd).String() == output.Wide)
-		return cmdutil.NeedsAttention(len(itemsOf(n)))
+		return cmdutil.NeedsAttention(len(slices.DeleteFunc(slices.Clone(itemsOf(n)), onlyHints)))
 	}
 	return cmd
 }

@@ -57,6 +57,8 @@ func summary(d api.RolloutDetail, now time.Time, verbose bool) []string {
 	f.add("In place", coverage...)
 	f.add("Updates", append([]string{view.OutcomeCounts(d.Updates)}, obstacles...)...)
 	f.add("Services", serviceLines(r, verbose)...)
+	f.add("Checks", seenLines(r, verbose)...)
+	f.add("Hints", hintLines(r, verbose)...)
 	f.add("Waiting", waitOf(d))
 	if b := r.ErrorBudget; b != nil && b.Reason != r.Reason {
 		f.add("Budget", b.Reason)
@@ -416,6 +418,7 @@ func decisionOf(r api.Rollout) string {
 		reason.RuleMetrics:          "for the metrics to recover",
 		reason.RuleResourceUse:      "for the resource use to recover",
 		reason.RuleUpdateSymptom:    "for the symptom to end",
+		reason.RuleUpdateHint:       "for the hint to end or a day to pass",
 		reason.RuleInconclusive:     "for more data",
 		reason.RuleParentRebootLost: "for the hold of the live patch rollout to end",
 	}[reason.Code(r.Code)]

@@ -48,6 +48,7 @@ var stages = []struct {
 	{"clearing recovered hosts", (*turn).clearRecovered},
 	{"clearing suspects", (*turn).clearSuspects},
 	{"unblocking wrong suspects", (*turn).acquit},
+	{"following hints", (*turn).followHints},
 	{"evaluating the gate", (*turn).verdicts},
 	{"reverting hosts", (*turn).unwind},
 	{"recalling orders", (*turn).recall},
@@ -87,6 +88,7 @@ func (t *turn) move(seen *inventory.HostStatus, m state.Move) {
 	t.hosts++
 	m.Reason = state.Clip(m.Reason, state.MaxSaid)
 	m.Restarts = restartsOf(t.State.Decided(seen.ID), &seen.Report, &m)
+	m.Seen = seenOf(t.State.Decided(seen.ID), &seen.Report, &m)
 	m.NotRun = t.notRunBy(seen, &m)
 	i := slices.IndexFunc(t.rec.Moves, m.Like)
 	if i < 0 {

@@ -55,6 +55,7 @@ func dueOf(t *index.Moment, r *rollout.Rollout, at func(time.Time)) {
 			at(r.RetestBy(c))
 		}
 	}
+	dueHints(r, at)
 	if awaitsRecall(r) {
 		at(r.StoppedAt.Add(recallAfter))
 	}

@@ -27,6 +27,7 @@ var holdRules = gate.Bind(gate.StageHold, map[string]func(*turn, *rollout.Rollou
 	"hosts-revoked":      (*turn).hostsGone,
 	"no-crash-detection": (*turn).hostsBlind,
 	"hosts-stuck":        (*turn).hostsStuck,
+	"update-hint":        (*turn).hinted,
 	"inconclusive":       (*turn).inconclusive,
 	"wave-approval":      (*turn).awaitsApproval,
 })
@@ -54,7 +55,7 @@ func causeChanged(old, now rollout.Hold) bool {
 	case now.Rule == gate.RuleMetrics:
 		return figures.ReplaceAllString(old.Text, "$1") != figures.ReplaceAllString(now.Text, "$1")
 	}
-	return now.Rule == gate.RuleReboots || now.Rule == gate.RuleSymptom // those change with the hosts that they name
+	return now.Rule == gate.RuleReboots || now.Rule == gate.RuleSymptom || now.Rule == gate.RuleHint // those change with the hosts that they name
 }
 
 // holds is the first reason in the list to admit nobody for now, if there is any.

@@ -67,7 +67,7 @@ func (t *turn) ingestOne(x *index.Host) bool {
 	t.ingestCrashes(x.Status)
 	return len(t.rec.Crashes) > before || t.rejoins(x.Status, x.Decided) || t.ingestDown(x.Status, x.Decided) || t.standsIn(x.Status, x.Decided) || t.ingestPhase(x.Status, x.Decided) ||
 		t.cutSoakFailed(x.Status, x.Decided) || t.ingestReturn(x.Status, x.Decided) || t.ingestAside(x.Status, x.Decided) ||
-		t.ingestTrouble(x.Status, x.Decided) || t.ingestOwnBlocks(x.Status, x.Decided)
+		t.ingestTrouble(x.Status, x.Decided) || t.ingestOwnBlocks(x.Status, x.Decided) || t.ingestHints(x.Status, x.Decided)
 }
 
 func (t *turn) ingestCrashes(seen *inventory.HostStatus) {

@@ -318,7 +318,7 @@ func (t *turn) inDoubt(r *rollout.Rollout) bool {
 	return len(all.standing)+len(all.tested) > 0 && !r.Passes(gate.RuleSymptom)
 }
 
-// clearRecovered ends a hold for hosts that went down if only the policy's checks failed, with and
+// clearRecovered ends a hold for hosts that went down if only the policy's checks or a site failed, with and
 // without the update, and pass again. The fault was then one of something that those checks depend on.
 func (t *turn) clearRecovered() {
 	if !anyRollout(t.State, func(r *rollout.Rollout) bool { return r.Hold.Rule == gate.RuleDown }) {
@@ -327,7 +327,7 @@ func (t *turn) clearRecovered() {
 	for r := range t.faults.Each(t.State.Active()) {
 		lasts := func(down gate.Failure) bool {
 			byChecks := slices.ContainsFunc(r.Findings, func(f rollout.Finding) bool {
-				return f.Host == down.Host && f.Evidence.Persisted && f.Evidence.Symptom.Code == verdict.PolicyCheck
+				return f.Host == down.Host && f.Evidence.Persisted && f.Evidence.Symptom.Code.OfClient()
 			})
 			seen := t.Inventory.Host(down.Host)
 			healthUnknown := seen == nil || isMinimal(&seen.Report)

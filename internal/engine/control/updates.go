@@ -200,10 +200,10 @@ func (t *turn) awaitsSecondCanary(r *rollout.Rollout, release packages.Release) 
 }
 
 // mayBeOutage reports whether hosts run an update well, and too little speaks against it to take it from them:
-// only one host, a symptom that outlasted the undo, or a policy's check, which may fail for a shared cause.
+// only one host, a symptom that outlasted the undo, or a policy's check or a site, which may fail for a shared cause.
 func mayBeOutage(record *state.TrackRecord) bool {
 	e := record.Ruling().Evidence
-	doubtful := e.Verdict() != verdict.AtFault && (e.Persisted || e.Symptom.Code == verdict.PolicyCheck)
+	doubtful := e.Verdict() != verdict.AtFault && (e.Persisted || e.Symptom.Code.OfClient())
 	return record.Healthy > 0 && (record.Claims < gate.RevertHosts || doubtful)
 }
 

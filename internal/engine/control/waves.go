@@ -17,6 +17,9 @@ func (t *turn) waves() {
 		if r.Phase != rollout.PhaseRunning || r.Hold.Rule != "" || t.Unheard(r) || t.Unmeasured(r) || t.inDoubt(r) {
 			continue
 		}
+		if t.onlyHeldLeft(r) {
+			continue
+		}
 		i, opened := r.Current()
 		switch {
 		case i == len(r.Waves):

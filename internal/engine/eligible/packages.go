@@ -30,6 +30,8 @@ type updateTerms struct {
 	// restarts and awaited cache the results of restartedOn and awaitedIn.
 	restarts map[restartKey]string
 	awaited  map[restartKey]map[string][]string
+	// hinted is the result of State.HeldByHints.
+	hinted map[packages.Release]*rollout.Hint
 }
 
 // updateKey is all that decides what a host gets, unless it has rejected updates.
@@ -163,7 +165,7 @@ func (e *Terms) probes(h *inventory.HostStatus) bool {
 func (e *Terms) updateTerms() *updateTerms {
 	if e.updates == nil {
 		e.updates = &updateTerms{e.s.Blocks(), Choosers{Sets: e.Rollout.AllSets(), Policy: e.Rollout.Policy}, map[updateKey]*choice{}, proofsFor(e.s, e.Rollout.Policy, e.made),
-			FilterOf(e.v, e.Rollout.Policy), map[*packages.List][]string{}, map[restartKey]string{}, map[restartKey]map[string][]string{}}
+			FilterOf(e.v, e.Rollout.Policy), map[*packages.List][]string{}, map[restartKey]string{}, map[restartKey]map[string][]string{}, e.s.HeldByHints(e.Rollout)}
 	}
 	return e.updates
 }
@@ -221,9 +223,11 @@ func (e *Terms) chooseUpdates(key updateKey, id fleet.HostID, h *state.Host) *ch
 	if len(picked.Install) == 0 {
 		return e.needsNone(l)
 	}
-	if later = trials.later(picked.Releases(), h); len(later) > 0 {
+	held, wait := e.heldByHints(l, picked)
+	mayStart := slices.DeleteFunc(picked.Releases(), func(release packages.Release) bool { return slices.Contains(held, release) })
+	if later = append(held, trials.later(mayStart, h)...); len(later) > 0 {
 		if rest := chooser.Choose(l, allowed); len(rest.Install) > 0 {
-			picked, c.deferred = rest, true
+			picked, c.deferred, wait = rest, true, nil
 		}
 	}
 	picked.Catalog = picked.For(l.Reported())
@@ -232,7 +236,7 @@ func (e *Terms) chooseUpdates(key updateKey, id fleet.HostID, h *state.Host) *ch
 	c.act, c.keep = new(x.Act(r.Policy.Packages.Then)), true
 	c.act.Peers, c.act.Watch = key.peers, r.Watch()
 	trials.assign(c)
-	c.wait = cmp.Or(c.wait, e.awaitShards(l.Platform, c.releases))
+	c.wait = cmp.Or(wait, c.wait, e.awaitShards(l.Platform, c.releases))
 	return c
 }
 
@@ -299,6 +303,8 @@ func (e *Terms) Skipped(l *packages.List, pick packages.Pick) *Blocker {
 		}
 		if names = append(names, string(release)); e.s.UpdateBlockedFor(e.Rollout, release) {
 			code = reason.PackageBlocked
+		} else if e.updateTerms().hinted[release] != nil && code == reason.Incomplete {
+			code = reason.RuleUpdateHint
 		}
 	}
 	if len(names) == 0 {

@@ -22,7 +22,8 @@ func (e *Terms) stoppedOn(h *inventory.HostStatus) string {
 	}
 	binds := make([]byte, len(e.stopped))
 	for i, r := range e.stopped {
-		if r.ID != e.Rollout.ID && r.Policy.Select.Matches(h.Labels) {
+		bindsOthers := r.ID != e.Rollout.ID && r.Hold.Rule != gate.RuleHint // a hint holds its suspects in every rollout, and nothing else
+		if bindsOthers && r.Policy.Select.Matches(h.Labels) {
 			binds[i] = 1
 		}
 	}

@@ -271,6 +271,9 @@ func decision(r *rollout.Rollout) string {
 	if len(r.Crashed) > r.Pardoned {
 		return fmt.Sprintf(`you run "afloat rollout revert %[1]s", or "afloat rollout resume %[1]s" to continue despite the crash`, r.ID)
 	}
+	if r.Phase != rollout.PhasePaused && r.Code() == reason.RuleUpdateHint {
+		return fmt.Sprintf(`the hint has held it for a day, or you run "afloat rollout resume %s"`, r.ID)
+	}
 	if r.Phase != rollout.PhasePaused && r.Code() == reason.RuleUpdateSymptom {
 		return fmt.Sprintf(`the symptom ends, or you run "afloat rollout resume %s"`, r.ID)
 	}

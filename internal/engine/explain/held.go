@@ -8,6 +8,7 @@ import (
 	"github.com/afloat-project/afloat/internal/base/humanize"
 	"github.com/afloat-project/afloat/internal/base/reason"
 	"github.com/afloat-project/afloat/internal/engine/command"
+	"github.com/afloat-project/afloat/internal/engine/gate"
 	"github.com/afloat-project/afloat/internal/engine/inventory"
 	"github.com/afloat-project/afloat/internal/engine/rollout"
 	"github.com/afloat-project/afloat/internal/engine/state"
@@ -73,6 +74,10 @@ func heldVersions(s *state.State, r *rollout.Rollout) state.Versions {
 		if t := s.Decided(id).Trouble; t.Accuses(r.ID) {
 			suspects = append(suspects, t.Releases(r)...)
 		}
+	}
+	if r.Hold.Rule == gate.RuleHint {
+		held := s.HeldByHints(r)
+		suspects = slices.DeleteFunc(slices.Clone(r.Releases()), func(release packages.Release) bool { return held[release] == nil })
 	}
 	if len(r.Crashed) > r.Pardoned { // a crash names no update
 		suspects = nil

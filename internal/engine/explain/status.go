@@ -98,6 +98,9 @@ type Status struct {
 	Updates UpdateReport `json:"-"`
 	// Services is what it has restarted, and left with old code.
 	Services rollout.Services `json:"services,omitzero"`
+	// Seen is what was seen to work after its updates, and Hints are what has failed since for other people.
+	Seen  rollout.Seen `json:"seen,omitzero"`
+	Hints []Hint       `json:"hints,omitempty"`
 	// Fault is the internal error that keeps the server from deciding or describing it, "" for none.
 	Fault string `json:"fault,omitempty"`
 	// ErrorBudget is nil unless one applies to the rollout.
@@ -151,7 +154,7 @@ func (c *StatusCount) Status(s *state.State, v *index.View, id string, now time.
 	st := ofRecords(r)
 	st.Current, st.Obstacles = true, obstaclesOf(s, v.Inventory, r)
 	st.Passed, st.Gate, st.Crashed, st.Then = r.Passed, gate.Decide(r.Policy.Gate, facts), facts.Crashed, r.Policy.Debt.String()
-	st.Userspace = r.Policy.Target.Userspace()
+	st.Userspace, st.Hints = r.Policy.Target.Userspace(), hintsOf(s, v.Inventory, r)
 	if st.Userspace && len(r.Crashed) == 0 {
 		st.Omitted = slices.DeleteFunc(slices.Clone(st.Gate.Findings), func(f gate.Finding) bool { return !onlyCrashStatistics(f) })
 		st.Gate.Findings = slices.DeleteFunc(st.Gate.Findings, onlyCrashStatistics)
@@ -214,14 +217,14 @@ func Final(s *state.State, id string) Status {
 	r := s.Rollout(id)
 	st := ofRecords(r)
 	st.showResult(r)
-	st.Obstacles, st.Selected = blockedBy(s, r), st.Tally.Of
+	st.Obstacles, st.Selected, st.Hints = blockedBy(s, r), st.Tally.Of, recordedHints(r)
 	return st
 }
 
 // ofRecords is what the records alone say of a rollout.
 func ofRecords(r *rollout.Rollout) Status {
 	st := Status{ID: r.ID, Name: r.Policy.Name, Target: r.Policy.Target.String(), ActionLabel: r.Label(rollout.Performing), By: r.By, Started: r.Started, Phase: r.Phase,
-		Reason: r.Reason, Code: r.Code(), Exposed: r.Exposure.Exposed, Reboot: r.Reboot, StoppedBy: r.StoppedBy, HoldRule: r.Hold.Rule, Sets: r.Sets, Services: r.Services,
+		Reason: r.Reason, Code: r.Code(), Exposed: r.Exposure.Exposed, Reboot: r.Reboot, StoppedBy: r.StoppedBy, HoldRule: r.Hold.Rule, Sets: r.Sets, Services: r.Services, Seen: r.Seen,
 		Hold: r.Hold.String(), Held: r.Held(), Result: r.Result, Revert: r.Revert, Superseded: r.Code() == rollout.CodeSuperseded}
 	st.Summary, st.Compared, st.Select = r.Summary(), r.Compared(), r.Policy.Select.String()
 	if r.Phase.Over() {

@@ -20,6 +20,7 @@ const (
 	RuleUnhealthy    Rule = "unhealthy"
 	RuleDown         Rule = "down"
 	RuleSymptom      Rule = "symptom"
+	RuleHint         Rule = "hint"
 	RuleNoData       Rule = "no data"
 	RuleBoots        Rule = "boots"
 	RuleReboots      Rule = "reboots"
@@ -203,6 +204,10 @@ var StopRules = []StopRule{
 			policy.Span(policy.DefaultStuck), policy.Span(policy.DefaultDrain), policy.Span(policy.DefaultBoot)),
 		Hold:  overStragglers + " This rule is skipped while another one holds.",
 		Clear: "The hold ends when the hosts make progress. Admitted hosts may still begin, unless another is in the middle of the change. Find the cause with `afloat host explain`. " + clearResume},
+	{Name: "update-hint", Rule: RuleHint,
+		Trigger: fmt.Sprintf("%d hosts report the same [hint](signals.md#hints-in-a-fleet) after a package update. Emergencies and fixes with a time limit are exempt.", RevertHosts),
+		Hold:    "Only the suspected updates wait, once. The rollout is held when it has nothing else to install.",
+		Clear:   "The hold ends after a day, or when the hint does. If an update is the cause, run `afloat undo PACKAGE`. `afloat rollout resume` turns this rule off for the rest of the rollout."},
 	{Name: "inconclusive", Rule: RuleInconclusive,
 		Trigger: "The wave's soak is over, but too few hosts ran the patch, or too briefly, to show that it is safe.",
 		Hold:    "Only with `gate.onInconclusive: hold`.",

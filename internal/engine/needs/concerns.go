@@ -32,7 +32,7 @@ func (s *Situation) Concerns() []Concern {
 	if s.Offline || s.Pause != nil {
 		return nil
 	}
-	all := slices.Concat(s.troubleConcerns(), s.quorumConcerns(), s.supportConcerns(), s.sourceConcerns(), s.otherUpdaters(), s.unmerged(), s.missingExploited(), s.partialFix(), s.orphanConcerns())
+	all := slices.Concat(s.troubleConcerns(), s.Hints, s.quorumConcerns(), s.supportConcerns(), s.sourceConcerns(), s.otherUpdaters(), s.unmerged(), s.missingExploited(), s.partialFix(), s.orphanConcerns())
 	return slices.DeleteFunc(all, func(c Concern) bool {
 		return slices.ContainsFunc(s.Acceptances, func(a *Acceptance) bool {
 			return strings.EqualFold(a.Subject, string(c.Code)) || strings.EqualFold(a.Subject, c.Name())
@@ -43,7 +43,7 @@ func (s *Situation) Concerns() []Concern {
 // IsConcern reports whether hosts with a code are listed by Concerns.
 func IsConcern(code reason.Code) bool {
 	return slices.Contains([]reason.Code{reason.EndOfLife, reason.EndOfLifeSoon, reason.PackageEndOfLife, reason.NoSecuritySource,
-		reason.NoErrata, reason.OtherUpdater, reason.UnmergedConfig, reason.NoExploitedList, reason.PartialFix, reason.ShieldOrphaned, reason.RuleUpdateSymptom, reason.QuorumMemberDown}, code)
+		reason.NoErrata, reason.OtherUpdater, reason.UnmergedConfig, reason.NoExploitedList, reason.PartialFix, reason.ShieldOrphaned, reason.RuleUpdateSymptom, reason.RuleUpdateHint, reason.QuorumMemberDown}, code)
 }
 
 // endText describes an end of support, given the first moment without it.

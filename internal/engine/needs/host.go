@@ -78,6 +78,8 @@ type Host struct {
 	FailsQuorum bool
 	// Trouble is zero unless it has a lasting symptom after its updates.
 	Trouble Concern
+	// Hints are the requests, logins and jobs that have only failed since its updates.
+	Hints []Concern
 }
 
 // Alike reports whether two hosts differ in nothing but Lacking and Joined.
@@ -87,7 +89,7 @@ func (h *Host) Alike(o *Host) bool {
 		h.Aside == o.Aside && h.SameList == o.SameList && h.PolicyChecks == o.PolicyChecks && h.Scopes == o.Scopes && h.Peers == o.Peers && h.Trouble == o.Trouble && h.IgnoresRestarts == o.IgnoresRestarts &&
 		h.Installed == o.Installed && h.AwaitsInstalled == o.AwaitsInstalled && h.ListsBehind == o.ListsBehind && h.Release == o.Release && h.SupportEnd.Equal(o.SupportEnd) && slices.Equal(h.Updaters, o.Updaters) &&
 		slices.Equal(h.Rollouts, o.Rollouts) && slices.Equal(h.Offers, o.Offers) && slices.Equal(h.Rejected, o.Rejected) &&
-		h.Faulty == o.Faulty && slices.Equal(h.Orphans, o.Orphans) && slices.Equal(h.Dropped, o.Dropped) && slices.Equal(h.FailedChecks, o.FailedChecks) &&
+		h.Faulty == o.Faulty && slices.Equal(h.Hints, o.Hints) && slices.Equal(h.Orphans, o.Orphans) && slices.Equal(h.Dropped, o.Dropped) && slices.Equal(h.FailedChecks, o.FailedChecks) &&
 		slices.EqualFunc(h.LeftOut, o.LeftOut, func(a, b packages.LeftOut) bool {
 			return a.Code == b.Code && a.Detail == b.Detail && slices.Equal(a.Packages, b.Packages)
 		})
@@ -106,7 +108,7 @@ func (f *Fleet) HostOf(s *state.State, v *inventory.Inventory, h *inventory.Host
 			out.PartialFix = cmp.Or(v.Catalog[l.Bundle].Manifest.Name, l.Name)
 		}
 	}
-	out.Orphans = orphanedShields(s, f.CVEs, r)
+	out.Orphans, out.Hints = orphanedShields(s, f.CVEs, r), hintConcerns(s, r.Hints)
 	if runs := inventory.Enabled(r.Live); runs != "" && len(v.Feeds) > 0 && len(lacks.Waits) > 0 {
 		if d := s.Decided(h.ID); d == nil || !eligible.FromFeed(s, d, runs) {
 			out.OwnPatch = runs

@@ -383,6 +383,9 @@ func (p *Planner) Selected() int { return p.chosen }
 // Fit is how many hosts are fit or taken, or would be if they were heard.
 func (p *Planner) Fit() int { return sum(p.fit) }
 
+// Waiting is how many of those are not taken.
+func (p *Planner) Waiting() int { return sum(p.fit) - sum(p.taken) }
+
 func sum(counts []int) (n int) {
 	for _, c := range counts {
 		n += c

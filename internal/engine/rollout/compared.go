@@ -33,6 +33,9 @@ func (r *Rollout) Summary() string {
 	if failed := r.accused(); len(failed) > 0 {
 		return c.After(humanize.List(failed, 3, len(failed)) + " failed; the updates that hosts kept caused no problems on " + fleet.Count(c.Hosts))
 	}
+	if len(r.Hints) > 0 && !r.Troubled() {
+		return c.After("no check failed on " + fleet.Count(c.Hosts) + ", but hosts have reported " + humanize.Count(len(r.Hints), "hint"))
+	}
 	return c.Summary(r.Troubled())
 }
 

@@ -106,6 +106,10 @@ type Rollout struct {
 	// Troubles counts the lasting symptoms that hosts have reported, and Inquiries are the open questions about them.
 	Troubles  int       `json:"troubles,omitempty"`
 	Inquiries []Inquiry `json:"inquiries,omitempty"`
+	// Hints are what hosts have read from their logs and jobs after its updates, oldest first.
+	Hints []Hint `json:"hints,omitempty"`
+	// Seen is what was seen to work after its updates.
+	Seen Seen `json:"seen,omitzero"`
 	// Recovered are the released agents whose symptom has ended by itself.
 	Recovered map[fleet.HostID]bool `json:"recovered,omitempty"`
 	// Cured is when an undo last ended such a symptom.

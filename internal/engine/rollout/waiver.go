@@ -109,6 +109,8 @@ func (r *Rollout) toll(rule gate.Rule) (n int, counts bool) {
 		return r.Reboots.Ever, true
 	case rule == gate.RuleResources: // every wave would show the same rise, so accepting it is final
 		return 0, true
+	case rule == gate.RuleHint: // the hint would still be there in the next wave
+		return 0, true
 	case rule == gate.RuleSignature:
 		for _, s := range r.Signatures {
 			n += len(s.Hosts)

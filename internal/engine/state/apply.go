@@ -137,6 +137,9 @@ func (s *State) applyMove(m Move, rec Record) error {
 		if m.Restarts != nil {
 			noteRestarts(r, m, hosts)
 		}
+		if m.Seen != nil {
+			r.Seen.Add(*m.Seen, len(hosts))
+		}
 		updates := updateMove{s: s, r: r, Move: m, at: rec.At, rec: rec}
 		for n, h := range hosts {
 			trial, act := s.onTrial(h), h.Act

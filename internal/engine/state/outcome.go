@@ -65,6 +65,8 @@ type UpdateEvent struct {
 	// Trouble is set for TroubleNoted and UndoTried, and Inquiry for InquirySet and InquiryClosed.
 	Trouble *Trouble         `json:"trouble,omitempty"`
 	Inquiry *rollout.Inquiry `json:"inquiry,omitempty"`
+	// Hint is set for HintNoted, HintHolds and HintReleased.
+	Hint *rollout.Hint `json:"hint,omitempty"`
 }
 
 // monitored returns the hosts whose Desired or ControlChecks the event may change.
@@ -108,6 +110,9 @@ const (
 	OwnBlockEnded UpdateEventKind = "own-block-ended" // it no longer blocks Release
 	HostRejoined  UpdateEventKind = "host-rejoined"   // Host gave up its place in Rollout, and is back with its updates
 	RetryDropped  UpdateEventKind = "retry-dropped"   // Rollout needs no follow-up
+	HintNoted     UpdateEventKind = "hint-noted"      // Host has reported Hint
+	HintHolds     UpdateEventKind = "hint-holds"      // Hint begins to hold its suspects
+	HintReleased  UpdateEventKind = "hint-released"   // that hold ends
 )
 
 func (s *State) applyUpdateEvent(e UpdateEvent, rec Record) error {
@@ -126,6 +131,8 @@ func (s *State) applyUpdateEvent(e UpdateEvent, rec Record) error {
 		return nil
 	case TroubleNoted, TroubleEnded, InquirySet, InquiryClosed, UndoTried, UndoJudged:
 		return s.with(e.Rollout, func(r *rollout.Rollout) error { return s.applyTroubleEvent(r, e, rec) })
+	case HintNoted, HintHolds, HintReleased:
+		return s.with(e.Rollout, func(r *rollout.Rollout) error { return s.applyHint(r, e) })
 	case BlockReviewed:
 		return s.applyReview(e, rec.At)
 	case OwnBlock:

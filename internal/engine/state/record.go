@@ -69,8 +69,8 @@ type Record struct {
 // reverts each package update separately, and classifies failures by code. Version 8 lets rollouts overlap on a host.
 // Version 9 blocks an update only with proof, and tries suspects again. How crashes are weighed changes for all
 // records: what was decided by that is a record of its own. Version 10 adds a host's proof by a harmless test,
-// the revert of one host that keeps crashing, the end of a hold for a foreign stop, and the updates that a canary
-// does not run. From 10 on, a failed undo of some updates leaves the others undoable.
+// the revert of one host that keeps crashing, the end of a hold for a foreign stop, the updates that a canary
+// does not run, hints, and what was seen to work. From 10 on, a failed undo of some updates leaves the others undoable.
 const RecordVersion = 10
 
 // partsVersion is the first record version in which a rollout owns a part of a host, and not the whole host.
@@ -154,6 +154,8 @@ type Move struct {
 	Outcome *Outcome `json:"outcome,omitempty"`
 	// Restarts is what the order that ends with this move did to the services. It is nil if that is unknown.
 	Restarts *restart.Outcome `json:"restarts,omitempty"`
+	// Seen is what each of the hosts has seen to work after its update. It is nil unless the move ends one.
+	Seen *rollout.Seen `json:"seen,omitempty"`
 	// Gone: the hosts are enrolled no more, which is not a failure of the target.
 	Gone bool `json:"gone,omitempty"`
 	// Firmware is set if the hosts came back healthy from a boot through the firmware.
@@ -168,7 +170,7 @@ type Move struct {
 // Like says whether two moves differ in nothing but their hosts.
 func (m Move) Like(o Move) bool {
 	return o.Rollout == m.Rollout && o.Wave == m.Wave && o.To == m.To && o.Live == m.Live && o.Reason == m.Reason && o.Gone == m.Gone && same(o.Act, m.Act) && same(o.Booted, m.Booted) &&
-		sameRestarts(o.Restarts, m.Restarts) && o.Code == m.Code && o.Deferred == m.Deferred && o.Free == m.Free && o.Canary == m.Canary && o.Broke == m.Broke && o.Persisted == m.Persisted && o.Firmware == m.Firmware && o.Carry == m.Carry && len(o.Trial)+len(m.Trial)+len(o.NotRun)+len(m.NotRun) == 0 && (o.Outcome == m.Outcome || reflect.DeepEqual(o.Outcome, m.Outcome))
+		sameRestarts(o.Restarts, m.Restarts) && o.Seen.Equal(m.Seen) && o.Code == m.Code && o.Deferred == m.Deferred && o.Free == m.Free && o.Canary == m.Canary && o.Broke == m.Broke && o.Persisted == m.Persisted && o.Firmware == m.Firmware && o.Carry == m.Carry && len(o.Trial)+len(m.Trial)+len(o.NotRun)+len(m.NotRun) == 0 && (o.Outcome == m.Outcome || reflect.DeepEqual(o.Outcome, m.Outcome))
 }
 
 func sameRestarts(a, b *restart.Outcome) bool { return a == b || a != nil && b != nil && a.Equal(*b) }

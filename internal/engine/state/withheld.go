@@ -1,6 +1,7 @@
 package state
 
 import (
+	"maps"
 	"slices"
 
 	"github.com/afloat-project/afloat/internal/engine/gate"
@@ -18,7 +19,7 @@ func (s *State) Withholding(stopped []*rollout.Rollout) *State {
 	view.BadBundles, view.BadTargets = blocks.bundles, blocks.targets
 	for _, r := range stopped {
 		bad := Bad{Rollout: r.ID, Reason: "the rollout is held or paused", At: r.Since}
-		blocks.blockUpdates(withheld(r), bad)
+		blocks.blockUpdates(s.withheld(r), bad)
 		for release, level := range r.Kernels {
 			view.BadTargets[r.Policy.Target.LevelKey(release, level)] = bad
 		}
@@ -37,7 +38,10 @@ func (s *State) Withholding(stopped []*rollout.Rollout) *State {
 }
 
 // withheld returns the updates of a stopped rollout that the next run leaves out. If crashes hold it, and it has kernel code, that explains them.
-func withheld(r *rollout.Rollout) []packages.Release {
+func (s *State) withheld(r *rollout.Rollout) []packages.Release {
+	if r.Hold.Rule == gate.RuleHint && r.Phase != rollout.PhasePaused {
+		return slices.Sorted(maps.Keys(s.HeldByHints(r)))
+	}
 	byCrashes := r.Hold.Rule == gate.RuleCap || r.Hold.Rule == gate.RuleEvidence
 	if code := KernelCode(r); byCrashes && len(code) > 0 && slices.ContainsFunc(r.Crashed[r.Pardoned:], gate.Crash.Signed) {
 		return code

@@ -128,3 +128,6 @@ func (c Code) OfCheck() bool { return c == PolicyCheck || c == HostCheck || c ==
 func (c Code) OfSignal() bool {
 	return slices.Contains([]Code{AnswerFails, SiteFails, LoginFails, WorkloadDown}, c)
 }
+
+// OfClient reports whether the symptom is what a client of the service sees, so that an outage of something behind it may be the cause.
+func (c Code) OfClient() bool { return c == PolicyCheck || c == SiteFails }

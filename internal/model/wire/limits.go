@@ -62,6 +62,7 @@ func (r *Report) bound() error {
 	if err := cmp.Or(r.ModuleTrust.Bound(), r.PublisherKeys.bound(), r.SelfCheck.Bound(), r.Vendor.bound(), r.boundBootWays(), boundDrainStops(r.DrainStops)); err != nil {
 		return err
 	}
+	r.boundSignals()
 	r.BootS = min(max(r.BootS, 0), maxBootS)
 	for i := range r.Busy {
 		r.Busy[i] = Busy{Line(r.Busy[i].Function, maxID), min(max(r.Busy[i].Share, 0), 1000)}

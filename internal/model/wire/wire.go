@@ -12,6 +12,7 @@ import (
 	"github.com/afloat-project/afloat/internal/model/kernel"
 	"github.com/afloat-project/afloat/internal/model/packages"
 	"github.com/afloat-project/afloat/internal/model/restart"
+	"github.com/afloat-project/afloat/internal/model/signals"
 )
 
 // Version of the wire format. A decoder refuses any other.
@@ -343,6 +344,10 @@ type Report struct {
 	UpdateResult *UpdateResult `json:"update_result,omitempty" since:"2"`
 	// Troubles are the lasting symptoms within Desired.Watch of an update.
 	Troubles []Trouble `json:"troubles,omitempty" since:"2"`
+	// Hints are no troubles, so that a server up to 0.3.1 ignores them.
+	Hints []signals.Hint `json:"hints,omitempty" since:"2"`
+	// Seen is nil for an agent up to 0.3.1, and unless the last package update has passed its health checks.
+	Seen *Seen `json:"seen,omitempty" since:"2"`
 	// Services is nil for older agents, and until the agent has looked.
 	Services *Services `json:"services,omitempty" since:"2"`
 	// Restarts is nil unless the current order has restarted services, or left some with old code.

@@ -173,6 +173,12 @@ func updateEntries(r state.Record) (out []audit.Entry) {
 				why += "; the rollout goes on without the host"
 			}
 			out = append(out, audit.Entry{What: "host.symptom", Target: fmt.Sprintf("%s: %s", e.Rollout, e.Host), Reason: why})
+		case state.HintNoted:
+			out = append(out, audit.Entry{What: "host.hint", Target: fmt.Sprintf("%s: %s", e.Rollout, e.Host), Reason: e.Hint.Evidence() + "; " + e.Hint.Advice()})
+		case state.HintHolds:
+			out = append(out, audit.Entry{What: "update.held", Target: rollout.NameUpdates(e.Hint.Held), Reason: e.Reason})
+		case state.HintReleased:
+			out = append(out, audit.Entry{What: "update.released", Target: rollout.NameUpdates(e.Hint.Held), Reason: e.Reason})
 		case state.TroubleEnded:
 			out = append(out, audit.Entry{What: "host.symptom-ended", Target: fmt.Sprintf("%s: %s", e.Rollout, e.Host)})
 		case state.UndoJudged:

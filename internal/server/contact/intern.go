@@ -43,6 +43,7 @@ type Parts struct {
 	keys             pool[wire.PublisherKeys]
 	services         pool[wire.Services]
 	restarts         pool[wire.Restarts]
+	seen             pool[wire.Seen]
 	labels           pool[fleet.Labels]
 	abilities, kinds dedup.Recent[[]wire.Action]
 }
@@ -84,6 +85,11 @@ func (s *Parts) Share(r, last *wire.Report) {
 		r.Restarts = last.Restarts
 	} else {
 		r.Restarts = s.restarts.intern(r.Restarts)
+	}
+	if r.Seen.Equal(last.Seen) {
+		r.Seen = last.Seen
+	} else {
+		r.Seen = s.seen.intern(r.Seen)
 	}
 	if r.SelfCheck.Equal(last.SelfCheck) {
 		r.SelfCheck = last.SelfCheck

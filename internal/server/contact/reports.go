@@ -58,7 +58,7 @@ func differs(a, b wire.Report) bool {
 		a.Code != b.Code || a.Health != b.Health || a.PolicyChecks != b.PolicyChecks || a.GuardsReverts != b.GuardsReverts || !a.UpdateResult.Equal(b.UpdateResult) ||
 		a.BootWays != b.BootWays || a.Rebooted.Value() != b.Rebooted.Value() ||
 		a.Facts != b.Facts || a.Vendor.Value() != b.Vendor.Value() || !a.Pending.Equal(b.Pending) || a.RestartRules != b.RestartRules || !a.Services.Equal(b.Services) || !a.Restarts.Equal(b.Restarts) || a.Down != b.Down || !wire.SameTroubles(a.Troubles, b.Troubles) ||
-		!slices.EqualFunc(a.DrainStops, b.DrainStops, wire.DrainStop.Equal) ||
+		!wire.SameHints(a.Hints, b.Hints) || !a.Seen.Equal(b.Seen) || !slices.EqualFunc(a.DrainStops, b.DrainStops, wire.DrainStop.Equal) ||
 		!slices.Equal(a.Live, b.Live) || !slices.Equal(a.Crashes, b.Crashes) || !slices.Equal(a.Shield.Blocks(), b.Shield.Blocks()) ||
 		a.Labels.String() != b.Labels.String() || a.Name != b.Name || a.Agent != b.Agent || a.Protocol != b.Protocol || a.Going != b.Going || a.OrderKey != b.OrderKey
 }

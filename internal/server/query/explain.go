@@ -84,6 +84,7 @@ func (s *Service) explain(f *loop.Fleet, h *contact.Host, now time.Time) Explain
 	v.AboutLivePatch = len(h.Status().Report.Live) > 0 || r != nil && r.Policy.Target.LivePatches()
 	if v.Host.Report != nil {
 		v.Host.Report.Services = view.HostServices(h.Status().Report.Services)
+		v.Host.Report.Seen = view.HostSeen(h.Status().Report.Seen)
 	}
 	if e, ok := f.Inventory.Catalog[v.Desired.Live]; ok {
 		v.Target = e.Manifest.Name

@@ -39,7 +39,7 @@ func (r *report) concerns() (alerts []api.Alert) {
 		if c.Code == reason.EndOfLife || c.Code == reason.EndOfLifeSoon || c.Code == reason.PackageEndOfLife {
 			a.Text, a.Or = a.Text+", or accept that", []string{attention.Command("afloat need accept", c.Name(), acceptFlags)}
 		}
-		if c.Code == reason.RuleUpdateSymptom {
+		if c.Code == reason.RuleUpdateSymptom || c.Code == reason.RuleUpdateHint {
 			a.Rollout = c.Subject
 		}
 		if c.Code == reason.ShieldOrphaned {

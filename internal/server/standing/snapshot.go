@@ -160,6 +160,9 @@ func (h *host) appendKey(key []byte, now time.Time, sets map[history.Needs]int) 
 	}
 	add(h.PartialFix, string(h.OwnPatch))
 	add(h.Updaters...)
+	for _, c := range h.Hints {
+		add("hint", c.Subject, c.Detail)
+	}
 	for _, o := range h.Orphans {
 		add("orphan", o.Rollout, o.CVE)
 	}

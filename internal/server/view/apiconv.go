@@ -47,6 +47,8 @@ func Report(r wire.Report) *api.Report {
 		BootWays: bootWays(r.BootWays), Rebooted: rebooted(r.Rebooted.Value()),
 
 		Troubles:   each(r.Troubles, hostTrouble),
+		Hints:      each(r.Hints, hostHint),
+		Seen:       HostSeen(r.Seen),
 		DrainStops: each(r.DrainStops, func(s wire.DrainStop) api.DrainStop { return api.DrainStop(s) }),
 
 		Vendor:    hostVendor(r.Vendor),

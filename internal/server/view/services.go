@@ -25,9 +25,9 @@ func Services(s rollout.Services) *api.RolloutRestarts {
 	return &api.RolloutRestarts{Restarted: each(s.Restarted, convert), Stale: each(s.Stale, convert), NoRestart: s.NoRestart, Unknown: s.Unknown, Truncated: s.Truncated}
 }
 
-// ListedReport is Report without the host's services, which would multiply the size of a list of hosts.
+// ListedReport is Report without the host's services and signals, which would multiply the size of a list of hosts.
 func ListedReport(r wire.Report) *api.Report {
-	r.Services = nil
+	r.Services, r.Seen = nil, nil
 	return Report(r)
 }
 

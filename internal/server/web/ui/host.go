@@ -147,6 +147,11 @@ func (v hostView) FirstNeeds() []api.Need { return v.Needs[:min(len(v.Needs), fi
 // LastRestarts returns the units that the host's last order has restarted, or "".
 func (v hostView) LastRestarts() string { return view.LastRestarts(v.Host.Report) }
 
+// SignalLines return what was seen to work after the host's last update, and its hints.
+func (v hostView) SignalLines() []string {
+	return slices.Concat(view.SeenLines(v.Host.Report), view.HintLines(v.Host.Report))
+}
+
 // StaleText says why a service runs old code.
 func (v hostView) StaleText(s api.StaleService) string { return view.StaleText(s) }
 

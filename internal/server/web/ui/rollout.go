@@ -199,6 +199,23 @@ func (v rolloutView) OtherRule() string {
 // ServiceRows returns what the rollout has done to services.
 func (v rolloutView) ServiceRows() []view.ServiceRow { return view.ServiceRows(v.Restarts, false) }
 
+// SeenRows returns what was seen to work, and what nothing checked.
+func (v rolloutView) SeenRows() []view.ServiceRow { return view.SeenRows(v.Seen) }
+
+// AddCheck says how to add a check, if a restarted service has none.
+func (v rolloutView) AddCheck() string {
+	if v.Seen == nil || len(v.Seen.Unchecked) == 0 {
+		return ""
+	}
+	return view.AddCheck
+}
+
+// HintText gives the hosts and the evidence of a hint.
+func (rolloutView) HintText(x api.RolloutHint) string { return view.HintText(x) }
+
+// HintEffect names the suspects of a hint, and what has become of them.
+func (rolloutView) HintEffect(x api.RolloutHint) string { return view.HintEffect(x, time.UTC) }
+
 // Obstacles returns the groups of hosts that lack the target for another reason than their turn.
 func (v rolloutView) Obstacles() []api.MissingHosts {
 	return slices.DeleteFunc(v.unexplained(v.Lacks), func(l api.MissingHosts) bool {
