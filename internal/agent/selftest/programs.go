@@ -81,7 +81,7 @@ var programs = []program{
 	{name: "bootctl", optional: true, listed: "set-default set-oneshot", advisory: true},
 	{name: "kexec", optional: true, listed: "--command-line --initrd --kexec-syscall-auto --load --unload", advisory: true},
 	{name: "podman", optional: true, advisory: true, listed: "--no-trunc --quiet --remote", help: []string{"--help", "ps --help"}},
-	{name: "ctr", optional: true, advisory: true, listed: "--address --namespace --quiet", help: []string{"--help", "containers list --help"}},
+	{name: "ctr", optional: true, advisory: true, listed: "--address --namespace --quiet --signal", help: []string{"--help", "containers list --help", "tasks kill --help"}},
 	{name: "virsh", optional: true, advisory: true, listed: "--autostart --connect --domain --name --quiet --state", help: []string{"--help", "help domstats", "help list", "help start"}},
 
 	{name: "canonical-livepatch", optional: true, advisory: true, listed: "--format --verbose", help: []string{"status --help"}},

@@ -47,7 +47,7 @@ func (c container) orchestrated() bool {
 func (c container) workload() workload {
 	name, policy := strings.TrimPrefix(c.Name, "/"), c.HostConfig.RestartPolicy.Name
 	w := workload{title: "container " + name, phase: c.phase(), autoRemove: c.HostConfig.AutoRemove, health: c.health()}
-	w.finished, w.exitCode, w.startError = c.State.FinishedAt, c.State.ExitCode, c.State.Error
+	w.finished, w.exitCode, w.startError = c.State.FinishedAt, c.State.ExitCode, causeIn(c.State.Error)
 	w.origin = origin{ID: c.ID, Name: name, Image: c.Image, Started: c.State.StartedAt, Restarts: c.RestartCount}
 	w.UnlessStopped = policy == "unless-stopped"
 	w.AtBoot = policy == "always" || w.UnlessStopped
@@ -56,6 +56,15 @@ func (c container) workload() workload {
 	inForeground := c.Config.AttachStdout && compose == "" && slices.Contains([]string{"", "no"}, policy)
 	w.OneOff = w.autoRemove || inForeground || compose == "True"
 	return w
+}
+
+// causeIn shortens a runtime's error. That is a chain of wrapped errors, so the cause is at its end.
+func causeIn(text string) string {
+	if over := len(text) - maxText; over > 0 {
+		_, rest, _ := strings.Cut(text[over:], " ")
+		return "... " + rest
+	}
+	return text
 }
 
 func (c container) phase() phase {

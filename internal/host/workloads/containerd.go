@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/afloat-project/afloat/internal/base/wait"
 	"github.com/afloat-project/afloat/internal/host/boot"
 )
 
@@ -114,6 +115,40 @@ func (c containerd) inspect(ctx context.Context, earlier []origin) (map[string]w
 
 // start is never due: a restart of containerd stops no container, and its monitor starts those that should run.
 func (containerd) start(context.Context, string) error { return errors.ErrUnsupported }
+
+// stopWithin is how long a container may take to end after SIGTERM, as with nerdctl's own stop.
+const stopWithin = 10 * time.Second
+
+// restart ends a container's task, and leaves its start to the monitor. Only one that the monitor keeps running can have failed.
+func (c containerd) restart(ctx context.Context, id string) error {
+	namespace, name, _ := strings.Cut(id, "/")
+	pid := func() string {
+		tasks, _ := c.words(ctx, namespace, "tasks", "list") // without an answer, no signal is sent
+		for row := range slices.Chunk(tasks, 3) {
+			if row[0] == name && row[len(row)-1] == "RUNNING" {
+				return row[1]
+			}
+		}
+		return ""
+	}
+	old := pid()
+	if old == "" { // as for the pods, which have no task of that name
+		return errors.ErrUnsupported
+	}
+	for _, signal := range []string{"SIGTERM", "SIGKILL"} {
+		if _, err := c.words(ctx, namespace, "tasks", "kill", "--signal", signal, name); err != nil {
+			return err
+		}
+		limited, cancel := context.WithTimeout(ctx, stopWithin)
+		defer cancel()
+		for range wait.Poll(limited, time.Second) {
+			if pid() != old {
+				return nil
+			}
+		}
+	}
+	return context.DeadlineExceeded
+}
 
 // ShortID returns the usual abbreviation of a container's random ID, and any other ID as it is.
 func ShortID(id string) string {

@@ -144,7 +144,10 @@ func judgeExit(was origin, w workload, c change) finding {
 	missesBoot := c.Rebooted && w.finished.Before(c.Began) && !was.UnlessStopped
 	startedAgain := !w.Started.Equal(was.Started)
 	diedAtStart := startedAgain && w.finished.Sub(w.Started) < startup && !slices.Contains(orderlyExits, w.exitCode)
+	restartFailed := !startedAgain && w.Restarts > was.Restarts // Podman keeps no error for that
 	switch {
+	case restartFailed && (c.reaches(was) || c.replacesDependencies()):
+		return fails("it cannot start: its automatic restart has failed").startingIf(true)
 	case missesBoot && !c.InRotation:
 		return notReady("it has not started since the boot")
 	case c.interrupted(w):
@@ -178,7 +181,8 @@ func judgeHealth(was origin, w workload, c change) finding {
 // needsRestart reports whether a running workload has to start once more, to show whether the packages on trial can start it.
 // One that has failed in its old run shows that without a restart.
 func needsRestart(was origin, w workload, c change) bool {
-	ofEarlierTrial := w.phase == running && !w.Started.Equal(was.Started) && w.Started.Before(c.Since)
+	wasDown := was.Started.IsZero() || !w.Started.Equal(was.Started) // a runtime without times has no other failure
+	ofEarlierTrial := w.phase == running && wasDown && w.Started.Before(c.Since)
 	return c.witness && ofEarlierTrial && was.Owner == "" && !was.Health
 }
 

@@ -42,7 +42,8 @@ func TestJudge(t *testing.T) {
 	always.AtBoot, unlessStopped.AtBoot, unlessStopped.UnlessStopped, oneOff.OneOff, owned.Owner = true, true, true, true, "shop.service"
 	guest, autostart := origin{Runtime: libvirtName}, origin{Runtime: libvirtName, AtBoot: true}
 	looping := run(running, 58, 57, 0)
-	looping.Restarts = 5
+	unrestarted := run(exited, long, 40, 137)
+	looping.Restarts, unrestarted.Restarts = 5, 1
 	for name, c := range map[string]struct {
 		was    origin
 		now    workload
@@ -68,6 +69,8 @@ func TestJudge(t *testing.T) {
 		"cannot start":                      {always, run(refused, long, 11, 128), changeOf("restart"), signals.Fails, true},
 		"cannot start with a new library":   {always, run(refused, long, 40, 128), changeOf("library"), signals.Fails, true},
 		"cannot start for its own reasons":  {always, run(refused, long, 40, 128), changeOf(), signals.Unknown, false},
+		"its automatic restart has failed":  {always, unrestarted, changeOf("runc"), signals.Fails, true},
+		"that has failed by itself":         {always, unrestarted, changeOf(), signals.Unknown, false},
 		"loops":                             {always, run(restarting, 50, 51, 1), changeOf("restart"), signals.Fails, false},
 		"loops, and is seen running":        {always, looping, changeOf("restart"), signals.Fails, false},
 		"loops for its own reasons":         {always, run(restarting, 50, 51, 1), changeOf("library"), signals.Unknown, false},
