@@ -67,10 +67,14 @@ func (t *trials) canary(release packages.Release, firstOfGroup bool) *rollout.Ca
 		group = &t.key.peers
 	}
 	c := t.s.CanaryFor(t.Rollout, t.key.list.Platform, release, group)
-	if c != nil && c.Host == t.id && !c.Interrupted.IsZero() {
-		return nil
+	if startsAgain := c != nil && c.Host == t.id && !c.Interrupted.IsZero(); !startsAgain {
+		return c
 	}
-	return c
+	// Two interrupted canaries must not wait for each other.
+	if c = t.s.CanaryElsewhere(t.Rollout, t.key.list.Platform, release, group); c != nil && c.Interrupted.IsZero() {
+		return c
+	}
+	return nil
 }
 
 // awaitsAnyHost reports whether a member of a pair or a quorum lets any other host test an update first.

@@ -193,28 +193,45 @@ func (t *TrackRecord) AwaitsGroup(r *rollout.Rollout, on packages.Platform, g pe
 }
 
 // CanaryFor returns a canary that is testing an update for a rollout, in one peer group or in any if that is nil.
-// It may be one of another rollout, unless that is held, paused or limited.
+// It may be one of another rollout, if isAwaited says so and that rollout is not limited.
 // A rollout in a hurry waits for no slower one, because a regular canary may soak for hours.
 func (s *State) CanaryFor(r *rollout.Rollout, on packages.Platform, release packages.Release, group *peers.Group) *rollout.Canary {
 	if c := r.CanaryAmong(on, release, group); c != nil {
 		return c
 	}
+	return s.CanaryElsewhere(r, on, release, group)
+}
+
+// CanaryElsewhere is CanaryFor without the rollout's own canaries.
+func (s *State) CanaryElsewhere(r *rollout.Rollout, on packages.Platform, release packages.Release, group *peers.Group) *rollout.Canary {
 	for _, id := range s.RolloutIDs {
 		other := s.rollouts[id]
 		slower := other.Policy.Haste() < r.Policy.Haste()
-		worthWaiting := s.Permits(id) && !other.Limited && !slower
-		if c := other.CanaryAmong(on, release, group); c != nil && worthWaiting {
+		worthWaiting := id != r.ID && !other.Limited && !slower
+		if c := other.CanaryAmong(on, release, group); c != nil && worthWaiting && s.isAwaited(other, c) {
 			return c
 		}
 	}
 	return nil
 }
 
+// isAwaited reports whether a rollout's canary is heading for a verdict. A pause or a hold may last for weeks, so nobody
+// waits for those. But a canary that has a symptom is tested by an undo, although that symptom holds its rollout.
+func (s *State) isAwaited(r *rollout.Rollout, c *rollout.Canary) bool {
+	if s.Permits(r.ID) {
+		return true
+	}
+	h := s.Decided(c.Host)
+	return r.Phase != rollout.PhasePaused && h != nil && h.Trouble.Accuses(r.ID)
+}
+
 // activeCanaries counts the canaries that other rollouts wait for.
 func (s *State) activeCanaries() (n int) {
-	for id, r := range s.rollouts {
-		if len(r.Canaries) > 0 && s.Permits(id) {
-			n += len(r.Canaries)
+	for _, r := range s.rollouts {
+		for i := range r.Canaries {
+			if s.isAwaited(r, &r.Canaries[i]) {
+				n++
+			}
 		}
 	}
 	return n
