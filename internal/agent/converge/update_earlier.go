@@ -154,7 +154,8 @@ type UndoneEarlier struct {
 // UndoneEarlier returns the earlier updates that the newest update has taken back, once it has ended.
 func (j *Journal) UndoneEarlier() (all []UndoneEarlier) {
 	u := j.Update
-	if u == nil || u.Active() || u.Search == nil || !j.Plan.isFor(u.Nonce) {
+	searchEnded := u != nil && !u.Active() && u.Search != nil
+	if !searchEnded || !j.Plan.isFor(u.Nonce) {
 		return nil
 	}
 	s := u.Search

@@ -43,7 +43,8 @@ func (u Update) narrowsDown() bool { return u.Search != nil && u.Cause != "" && 
 
 // withoutSuspects reports whether the trial lacks every update that may have caused the failure. The update must have a search.
 func (u Update) withoutSuspects() bool {
-	return u.Undo && !u.Search.suspectsEarlier() || u.Search.onlyUnrelated()
+	allUndone := u.Undo && !u.Search.suspectsEarlier()
+	return allUndone || u.Search.onlyUnrelated()
 }
 
 // hasShortTrial reports whether the health checks of this trial have less than the usual time.

@@ -119,7 +119,8 @@ func (u *Updater) unitsOf(set converge.InstalledSet) (kept []keptUnit) {
 		k := keptUnit{of: converge.InstalledSet{Nonce: set.Nonce, Set: set.Set, Tx: set.Tx}, index: i, reversible: !unit.Irreversible}
 		k.changes = slices.DeleteFunc(slices.Clone(s.Changes), func(c pkgmgr.Change) bool { return c.Unit != i })
 		needed := slices.ContainsFunc(plan.WithDependents(converge.Units{i}), func(other int) bool { return other != i && isKept(other) })
-		k.searchable = k.reversible && !needed && !unit.Data && !slices.ContainsFunc(k.changes, u.keepsFromSearch)
+		risky := unit.Data || slices.ContainsFunc(k.changes, u.keepsFromSearch)
+		k.searchable = k.reversible && !needed && !risky
 		kept = append(kept, k)
 	}
 	return kept
@@ -127,7 +128,8 @@ func (u *Updater) unitsOf(set converge.InstalledSet) (kept []keptUnit) {
 
 func (u *Updater) keepsFromSearch(c pkgmgr.Change) bool {
 	lacksFile := u.Cache != nil && !u.Cache.Has(c.File)
-	return lacksFile || c.Kernel() != "" || packages.BringsKernel(c.Name) || c.Name+".service" == agentService
+	ofKernel := c.Kernel() != "" || packages.BringsKernel(c.Name)
+	return lacksFile || ofKernel || c.Name+".service" == agentService
 }
 
 // replacedAmong returns those of some packages that no longer have the version of their newest unit.

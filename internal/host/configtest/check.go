@@ -54,7 +54,8 @@ func (c check) run(ctx context.Context, run boot.Runner) (Result, error) {
 	}
 	complaint := c.Complaint(result.Status, result.Output)
 	if complaint == "" || !c.confirmed(ctx, run, job, result.Output) {
-		return Result{Passed: result.Status == 0 || c.partial && result.Status != transient.NotFinished}, nil
+		gotAsFarAsItCan := c.partial && result.Status != transient.NotFinished
+		return Result{Passed: result.Status == 0 || gotAsFarAsItCan}, nil
 	}
 	return Result{Failure: oneLine(cmp.Or(c.Label, strings.Join(c.Argv, " ")), maxCommand) + ": " + servicelog.Quote(ctx, c.unit, oneLine(complaint, maxComplaint))}, nil
 }

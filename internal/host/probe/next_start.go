@@ -117,7 +117,8 @@ func (c nextStart) readLinks(ctx context.Context, q signals.Query, earlier signa
 
 func linkReading(r signals.Reading, result linktest.Result, baseline bool) signals.Reading {
 	const named, maxDetail = 2, 350
-	if !result.Judged || baseline && !result.Comparable() {
+	unfitBaseline := baseline && !result.Comparable()
+	if !result.Judged || unfitBaseline {
 		return r.With(signals.Unknown, "")
 	}
 	if baseline {
