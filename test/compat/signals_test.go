@@ -3,7 +3,6 @@ package compat
 import (
 	"context"
 	"log/slog"
-	"path/filepath"
 	"strings"
 	"sync"
 	"testing"
@@ -59,14 +58,9 @@ func TestReportWithSignals(t *testing.T) {
 
 // reportSignals joins the host h1, and reports for it until the test ends.
 func (w *world) reportSignals() wire.Report {
-	w.afloat("keygen", "-o", "pub")
 	token := decode[api.CreatedToken](w.t, w.json("token", "create", "--mode", "act"))
-	join := w.command(today(w.t), "afloat-agent", "--state", "h1/state", "--config", "h1/etc", "join", "--server", token.Server, "--token", token.Token, "--publisher-key", "pub.pub", "--name", "h1")
-	if out, err := join.CombinedOutput(); err != nil {
-		w.t.Fatalf("join: %v\n%s", err, out)
-	}
-	state := filepath.Join(w.dir, "h1/state")
-	id, err := client.LoadIdentity(state)
+	state, nothing := w.t.TempDir(), func() error { return nil }
+	id, err := client.Enrolment{State: state, Server: token.Server, Token: token.Token, Name: "h1"}.Join(w.t.Context(), nothing, nothing)
 	check(w.t, err)
 	link, err := client.New(client.Options{State: state, Orders: time.Minute, Beat: time.Minute, Ack: 5 * time.Second, Log: slog.New(slog.DiscardHandler),
 		Uptime: func() (time.Duration, error) { return time.Hour, nil }}, id)
@@ -76,7 +70,7 @@ func (w *world) reportSignals() wire.Report {
 	running.Go(func() { link.Run(ctx) })
 	w.t.Cleanup(func() { cancel(); running.Wait() })
 
-	site, suspects := signals.Subject{Kind: signals.Answer, Unit: "nginx.service", Name: "http://localhost/"}, []packages.Package{{Name: "php", Version: "2"}}
+	site, suspects := signals.Subject{Kind: signals.Answer, Unit: "nginx.service", Name: "http://localhost/"}, []packages.Package{{Name: "php", Arch: "all", Version: "2"}}
 	r := wire.Report{Version: wire.Version, Host: id.Host, Name: "h1", Boot: "boot", Phase: wire.PhaseIdle, Mode: fleet.ModeAct,
 		Seen:  wire.SeenOf("n", signals.Seen{Working: []signals.Subject{site}, Unchecked: []string{"worker.service"}}, false),
 		Hints: []signals.Hint{{Subject: signals.Subject{Kind: signals.Requests, Name: "GET /cart"}, Nonce: "n", Suspects: suspects}}}
