@@ -87,7 +87,8 @@ func (c *Checker) runningIn(ctx context.Context, p product) ([]workload, error) 
 	defer cancel()
 	seen := time.Now()
 	r, daemon, err := c.open(ctx, p)
-	if r == nil || p.name == podmanName && !c.podmanRuns() {
+	idle := p.name == podmanName && !c.podmanRuns()
+	if r == nil || idle {
 		return nil, err
 	}
 	all, err := r.list(ctx)

@@ -183,12 +183,14 @@ func judgeHealth(was origin, w workload, c change) finding {
 func needsRestart(was origin, w workload, c change) bool {
 	wasDown := was.Started.IsZero() || !w.Started.Equal(was.Started) // a runtime without times has no other failure
 	ofEarlierTrial := w.phase == running && wasDown && w.Started.Before(c.Since)
-	return c.witness && ofEarlierTrial && was.Owner == "" && !was.Health
+	standsAlone := was.Owner == "" && !was.Health
+	return c.witness && ofEarlierTrial && standsAlone
 }
 
 // leftByOthers reports whether a workload is down without counting against the change.
 func leftByOthers(was origin, w workload, f finding) bool {
-	return w.phase != running && f.state == signals.Unknown && !was.OneOff && !was.Health
+	meantToRun := !was.OneOff && !was.Health
+	return meantToRun && w.phase != running && f.state == signals.Unknown
 }
 
 // endedByChange reports whether the change has probably ended a workload that does not count against it.
@@ -203,5 +205,6 @@ func endedByChange(was origin, w workload, c change) bool {
 	case w.finished.IsZero():
 		return c.restartsRuntime()
 	}
-	return c.Rebooted && w.finished.Before(c.Began) || c.interrupted(w)
+	endedBeforeBoot := c.Rebooted && w.finished.Before(c.Began)
+	return endedBeforeBoot || c.interrupted(w)
 }
