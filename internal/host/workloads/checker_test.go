@@ -163,3 +163,26 @@ func TestWhichClientOwnsAContainer(t *testing.T) {
 		}
 	}
 }
+
+func TestGuestStates(t *testing.T) {
+	want := map[string]phase{"mail": running, "it's off": halted, "migrated": halted, "paused": halted, "dead": crashed, "failed": refused}
+	states := map[string][2]int{"mail": {1, 1}, "it's off": {5, 1}, "migrated": {5, 4}, "paused": {3, 2}, "dead": {5, 3}, "failed": {5, 6}}
+	virsh := func(_ context.Context, _ string, args ...string) (text string, _ error) {
+		if slices.Contains(args, "--autostart") {
+			return "mail\n", nil
+		}
+		for name, s := range states {
+			text += fmt.Sprintf("Domain: '%s'\n  state.state=%d\n  state.reason=%d\n", name, s[0], s[1])
+		}
+		return text, nil
+	}
+	got, _ := libvirt{ask: virsh}.inspect(t.Context(), nil)
+	for name, p := range want {
+		if got[name].phase != p {
+			t.Errorf("%s: got phase %d, want %d", name, got[name].phase, p)
+		}
+	}
+	if listed, _ := (libvirt{ask: virsh}).list(t.Context()); len(listed) != 1 || !listed[0].AtBoot {
+		t.Errorf("running: %+v", listed)
+	}
+}
