@@ -34,7 +34,7 @@ func TestRegressionsNextStart(t *testing.T) {
 			packages: []string{"memcached"},
 			bad:      repack{"libevent-2.1-7", losing("libevent-2.1.so.*", "event_base_loop")},
 			works:    "printf 'version\\r\\nquit\\r\\n' | busybox nc 127.0.0.1 11211 | grep VERSION",
-			names:    []string{"memcached.service", "event_base_loop"},
+			names:    []string{"memcached.service", "undefined symbol: event_base_loo"},
 			hosts:    3,
 		}, "memcached"),
 		undisturbed(regression{
