@@ -167,6 +167,11 @@ steps:
     needs: [system, packages]
     env: AFLOAT_NOISE_FROM=0 AFLOAT_NOISE=4
     tests: {test/full: [TestNoisePlans, TestNoiseRandom]}
+  - name: regressions # two checks, a hint, a client that provokes errors, and three harmless runs
+    minutes: 12
+    needs: [system, packages]
+    env: AFLOAT_HARMLESS=3 PARALLEL=6
+    tests: {test/full: [TestRegressionsFrame, TestRegressionsShipped/django-gzip-static, TestRegressionsShipped/unzip-empty-files, TestRegressionsOutsiders/client-provokes, TestRegressionsHarmless]}
   - name: way-back
     minutes: 4
     needs: [system, packages]

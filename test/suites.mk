@@ -129,9 +129,9 @@ fuzz: ## Run each fuzz target for FUZZTIME (default 30s)
 race: setup kits ## Run the race detector on all tests of the builder and the CLI, of which make test-system takes a sample (root)
 	@scripts/test race
 
-attack: setup packages ## Test a real server and agents against forged reports, floods, a stolen server and the other users of a host (root)
+attack: setup packages ## Test a real server and agents against forged reports, floods, a stolen server, and the clients and other users of a host (root)
 	AFLOAT_ATTACK=all $(call run,test/attack,TestAttacks,15m) | $(log)
-	AFLOAT_SUITE=local-users $(call run,test/full,TestLocalUsers.*,60m) -v | tee -a out/attack.log
+	AFLOAT_SUITE=local-users $(call run,test/full,Test(LocalUsers.*|RegressionsOutsiders),60m) -v -parallel 6 | tee -a out/attack.log
 	@grep '^attack: ' out/attack.log
 
 cluster: setup ## Break each node of a cluster with CLUSTER hosts during a rollout, and test its log 100 times

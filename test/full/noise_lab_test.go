@@ -57,13 +57,14 @@ func bareContainers(t *testing.T, hosts int, flags ...string) *fleet {
 	return containers(t, hosts, append(flags, "--bare", "--package", noiseBuild(t, "afloat-agent.deb"))...)
 }
 
-func newNoiseLab(t *testing.T, web int, withDatabase bool) *noiseLab {
+// newNoiseLab takes further flags of afloat lab up.
+func newNoiseLab(t *testing.T, web int, withDatabase bool, flags ...string) *noiseLab {
 	t.Helper()
 	hosts := web
 	if withDatabase {
 		hosts++
 	}
-	f := bareContainers(t, hosts, noiseImage, "--open", strconv.Itoa(storePort))
+	f := bareContainers(t, hosts, append([]string{noiseImage, "--open", strconv.Itoa(storePort)}, flags...)...)
 	l := &noiseLab{fleet: f, web: f.Hosts()[:web]}
 	databases := fmt.Sprintf("echo 10.0.2.15 %d >/etc/databases\n", storePort)
 	if withDatabase {
@@ -115,11 +116,17 @@ func (l *noiseLab) reset(hosts []*lab.Host, units, installed, updates []string) 
 // prepare brings the hosts to the state before a plan's run.
 func (l *noiseLab) prepare(p noisePlan) {
 	l.Helper()
+	l.prepareWith(p, nil, nil)
+}
+
+// prepareWith is prepare with further package files that the web servers have, and further updates.
+func (l *noiseLab) prepareWith(p noisePlan, older, newer []string) {
+	l.Helper()
 	if l.database != nil {
 		l.prepareDatabase(p)
 	}
 	installed, updates := l.webPackages(p)
-	l.reset(l.web, webUnits, installed, updates)
+	l.reset(l.web, webUnits, append(installed, older...), append(updates, newer...))
 	for _, h := range l.web {
 		l.must(l.becomesTrue(h, webWorks))
 		if p.bad != nil {

@@ -96,10 +96,18 @@ func (r *regressionRun) update() {
 		return
 	}
 	r.join()
-	// Two waves of one host, because a hint needs two changed hosts and unchanged peers.
-	const policy = "name: security-%d\ntarget: {packages: security}\nschedule: \"Tue 09:00 UTC\"\n" +
-		"waves: [{name: canary, size: 1, soak: %[2]s}, {name: second, size: 1, soak: %[2]s}, {size: 100%%, soak: 0s}]\n"
-	r.awaitRollout(r.runNow(fmt.Sprintf(policy, len(r.offered), r.c.watch)))
+	const policy = "name: security-%d\ntarget: {packages: security}\nschedule: \"Tue 09:00 UTC\"\n"
+	r.awaitRollout(r.runNow(fmt.Sprintf(policy, len(r.offered)) + twoCanaries(r.c.watch)))
+}
+
+// twoCanaries returns waves that start with two single hosts, because a hint needs two changed hosts and unchanged peers.
+func twoCanaries(soak time.Duration) string {
+	return fmt.Sprintf("waves: [{name: canary, size: 1, soak: %[1]s}, {name: second, size: 1, soak: %[1]s}, {size: 100%%, soak: 0s}]\n", soak)
+}
+
+// runHints is the part of a lone host's run that has its hints.
+type runHints struct {
+	Hints []signals.Hint `json:"hints"`
 }
 
 func (f *fleet) updateAlone(h *lab.Host, watch time.Duration) regressionResult {
@@ -110,9 +118,7 @@ func (f *fleet) updateAlone(h *lab.Host, watch time.Duration) regressionResult {
 	f.must(err)
 	f.Logf("afloat-agent update exits with %d:\n%s%s", out.Code, out.Stderr, out.Stdout)
 	var history struct {
-		Last struct {
-			Hints []signals.Hint `json:"hints"`
-		} `json:"last"`
+		Last runHints `json:"last"`
 	}
 	f.must(json.Unmarshal([]byte(f.script(h, "cat /var/lib/afloat/runs.json")), &history))
 	return regressionResult{text: out.Stdout, code: out.Code, hints: history.Last.Hints}
@@ -223,13 +229,20 @@ func (r *regressionRun) wantExitCode(want int) {
 	}
 }
 
-// undoneLines prints the lines of dpkg's log in which an older version replaces a repacked one.
-const undoneLines = `grep -a ' upgrade [^ ]* [^ ]*` + repackSuffix + ` ' /var/log/dpkg.log || true`
+// undoneLines prints the lines of dpkg's log in which an older version replaces a newer one.
+const undoneLines = `grep -a ' upgrade ' /var/log/dpkg.log | while read -r _ _ _ name from to; do
+  dpkg --compare-versions "$from" le "$to" || echo "$name $from -> $to"
+done`
 
-// wantNothingUndone also rules out an undo that a later installation has hidden.
 func (r *regressionRun) wantNothingUndone() {
 	r.Helper()
 	r.wantExitCode(0)
+	r.wantNoUndoOrBlock()
+}
+
+// wantNoUndoOrBlock also rules out an undo that a later installation has hidden.
+func (r *regressionRun) wantNoUndoOrBlock() {
+	r.Helper()
 	for _, h := range r.Hosts() {
 		if lines := r.script(h, undoneLines); lines != "" {
 			r.Errorf("%s has undone updates:\n%s", h.Name, lines)

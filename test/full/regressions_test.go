@@ -40,9 +40,9 @@ type regression struct {
 	// debian is the release: 12 by default, or 13.
 	debian string
 	// packages are the Debian packages that it needs. Prefer those of sharedImages: any other costs an image of its own.
-	// Every image has nginx, whose default site is on port 8000, and curl and busybox.
+	// Every host runs nginx, whose default site is on port 8000, and has curl and busybox.
 	packages []string
-	// setup runs after the boot, when none of the packages' services runs yet. The agent is installed.
+	// setup runs after the boot, when no other service of the packages runs yet. The agent is installed.
 	setup string
 	// units are then enabled and restarted, in this order. They include sockets and timers.
 	units []string
@@ -61,6 +61,8 @@ type regression struct {
 	want expectation
 	// names are texts that the result must contain, such as the failing path or unit. A hint's notification must too.
 	names []string
+	// hintNames are further names for a case that may end with a hint.
+	hintNames []string
 	// after, if set, must succeed at the end.
 	after string
 
@@ -68,6 +70,8 @@ type regression struct {
 	watch time.Duration
 	// hosts, if set, adds a run as a fleet of that size: 3 for a check, and 4 for a hint.
 	hosts int
+	// fleetOnly omits the run on a lone host.
+	fleetOnly bool
 	// play, if set, replaces the steps after the set-up, which are offer(bad, good), update and judge.
 	play func(*regressionRun)
 }
@@ -84,6 +88,12 @@ const (
 	namedByHint expectation = "named"
 	// allKept: all updates stay, there is no hint, and the host works.
 	allKept expectation = "kept"
+	// noneUndone is allKept, but allows a hint.
+	noneUndone expectation = "not undone"
+	// missed is allKept with a host that does not work.
+	missed expectation = "missed"
+	// undoneOrNamed needs a play that replaces it with the reaction.
+	undoneOrNamed expectation = "undone or named"
 )
 
 var defaultGoodUpdate = repack{name: "zlib1g"}
@@ -104,7 +114,9 @@ func playRegressions(t *testing.T, cases ...regression) {
 	for _, c := range cases {
 		t.Run(c.name, func(t *testing.T) {
 			t.Parallel()
-			t.Run("alone", func(t *testing.T) { c.withDefaults().run(t, 1) })
+			if !c.fleetOnly {
+				t.Run("alone", func(t *testing.T) { c.withDefaults().run(t, 1) })
+			}
 			if c.hosts > 0 {
 				t.Run("fleet", func(t *testing.T) { c.withDefaults().run(t, c.hosts) })
 			}
@@ -138,7 +150,15 @@ func (r *regressionRun) judge() {
 	case namedByHint:
 		r.wantNamed()
 	case allKept:
+		r.wantNoHint()
 		r.wantKept()
+		r.wantWorking()
+	case noneUndone:
+		r.wantKept()
+		r.wantWorking()
+	case missed:
+		r.wantKept()
+		r.wantBroken()
 	default:
 		r.Fatalf("unknown expectation %q", r.c.want)
 	}
@@ -167,12 +187,8 @@ func (r *regressionRun) wantUndone() {
 func (r *regressionRun) wantNamed() {
 	r.Helper()
 	r.wantNothingUndone()
+	r.wantBroken()
 	changed := r.hostsWith(r.c.bad)
-	for _, h := range r.Hosts() {
-		if _, err := h.Script(r.Context(), r.c.works); err == nil && slices.Contains(changed, h.Name) {
-			r.Errorf("%s works with the bad %s, so the case shows nothing", h.Name, r.c.bad.name)
-		}
-	}
 	if r.alone() {
 		r.wantEverywhere(r.c.bad)
 		r.wantEverywhere(r.c.good)
@@ -184,19 +200,34 @@ func (r *regressionRun) wantNamed() {
 	}
 	r.wantUndoCommand("the result", r.result.text)
 	notification := r.notification()
-	r.wantTexts("the notification", notification, r.c.names...)
+	r.wantTexts("the result", r.result.text, r.c.hintNames...)
+	r.wantTexts("the notification", notification, slices.Concat(r.c.names, r.c.hintNames)...)
 	r.wantUndoCommand("the notification", notification)
 }
 
 func (r *regressionRun) wantKept() {
 	r.Helper()
 	r.wantNothingUndone()
+	r.wantEverywhere(r.c.bad)
+	r.wantEverywhere(r.c.good)
+}
+
+func (r *regressionRun) wantNoHint() {
+	r.Helper()
 	if len(r.result.hints) > 0 || r.result.held {
 		r.Errorf("want no hint and no hold; the hints are %+v (held: %t)", r.result.hints, r.result.held)
 	}
-	r.wantEverywhere(r.c.bad)
-	r.wantEverywhere(r.c.good)
-	r.wantWorking()
+}
+
+// wantBroken checks that the hosts with the bad update have its symptom.
+func (r *regressionRun) wantBroken() {
+	r.Helper()
+	changed := r.hostsWith(r.c.bad)
+	for _, h := range r.Hosts() {
+		if _, err := h.Script(r.Context(), r.c.works); err == nil && slices.Contains(changed, h.Name) {
+			r.Errorf("%s works with the bad %s, so the case shows nothing", h.Name, r.c.bad.name)
+		}
+	}
 }
 
 // TestRegressionsFrame has the cases that any build passes, so that a fault of the suite itself shows here.
@@ -207,9 +238,9 @@ func TestRegressionsFrame(t *testing.T) {
 		units:    []string{"nginx", "lighttpd"},
 		works:    "curl -fsS http://127.0.0.1/ http://127.0.0.1:8000/",
 	}
-	harmless, movedPort := site, site
+	harmless, badDirective := site, site
 	harmless.name, harmless.want, harmless.bad = "harmless", allKept, repack{name: "lighttpd"}
-	movedPort.name, movedPort.want, movedPort.hosts = "moved-port", undoneAndBlocked, 3
-	movedPort.bad = repack{"lighttpd", `sed -i 's/^server.port .*/server.port = 81/' etc/lighttpd/lighttpd.conf`}
-	playRegressions(t, harmless, movedPort)
+	badDirective.name, badDirective.want, badDirective.hosts = "bad-directive", undoneAndBlocked, 3
+	badDirective.bad = repack{"lighttpd", `echo 'bogus(' >>etc/lighttpd/lighttpd.conf`}
+	playRegressions(t, harmless, badDirective)
 }
