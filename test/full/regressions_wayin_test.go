@@ -50,7 +50,8 @@ func TestRegressionsWayIn(t *testing.T) {
 	brokenLibrary := repack{"libwrap0", `find . -type f -name '*.so*' -exec truncate -s 0 {} +`}
 	cases := []regression{
 		{name: "pam-refuses", hosts: 3, names: []string{"PAM's account stage refuses root"},
-			bad: repack{"libpam-modules", "cp " + pamModules + "/pam_deny.so " + pamModules + "/pam_unix.so"}},
+			after: `journalctl -q -u ssh | grep 'closed by 127\.[1-9].*preauth'`, // in a fleet, from the daemon's sandbox
+			bad:   repack{"libpam-modules", "cp " + pamModules + "/pam_deny.so " + pamModules + "/pam_unix.so"}},
 		{name: "pam-session-module", names: []string{"pam_limits.so"}, bad: repack{"libpam-modules", ": >" + pamModules + "/pam_limits.so"}},
 		{name: "sudo-rules", names: []string{"sudo refuses an administrator"}, bad: repack{"sudo", "sed -i /^%sudo/d etc/sudoers"}},
 		{name: "sshd-idle-ubuntu", bad: brokenLibrary, setup: "systemctl add-requires ssh.service ssh.socket", units: []string{"ssh.socket"}, play: whileIdle},
@@ -103,8 +104,12 @@ usermod -e '' ops; rm /etc/nologin; sed -i 's/^#%sudo/%sudo/' /etc/sudoers`)
 	}
 	adopted := regression{name: "adopted-check", want: undoneAndBlocked, packages: []string{"unzip"}, bad: repack{"unzip", "echo 'exit 2' >usr/bin/unzip"},
 		works: "unzip -v", names: []string{"nrpe-unzip"},
-		setup: `mkdir -p /etc/nagios; printf 'nrpe_user=nobody\ncommand[unzip]=[ $(id -un) = nobody ] && unzip -v\n' >/etc/nagios/nrpe.cfg
-afloat-agent update --dry-run 2>&1 | grep 'afloat-agent adopt-check' | sh
-[ -x /etc/afloat/probes.d/nrpe-unzip ]`}
+		setup: `mkdir -p /etc/nagios; printf 'nrpe_user=nobody\ncommand[unzip]=[ $(id -un) = nobody ] && unzip -v\n' >/etc/nagios/nrpe.cfg`,
+		play: func(r *regressionRun) {
+			r.offer(r.c.bad, r.c.good)
+			r.everywhere(`afloat-agent update --dry-run --refresh 2>&1 | grep 'afloat-agent adopt-check' | sh; [ -x /etc/afloat/probes.d/nrpe-unzip ]`)
+			r.update()
+			r.judge()
+		}}
 	playRegressions(t, append(cases, adopted)...)
 }
