@@ -12,6 +12,7 @@ import (
 
 	"github.com/afloat-project/afloat/internal/agent"
 	"github.com/afloat-project/afloat/internal/agent/agenttest"
+	"github.com/afloat-project/afloat/internal/base/scratchtest"
 	"github.com/afloat-project/afloat/internal/host/livepatch"
 	"github.com/afloat-project/afloat/internal/model/bundle"
 	"github.com/afloat-project/afloat/internal/model/fleet"
@@ -20,6 +21,7 @@ import (
 
 func TestMain(m *testing.M) {
 	agenttest.Main()
+	scratchtest.InMemory()
 	goleak.VerifyTestMain(m)
 }
 

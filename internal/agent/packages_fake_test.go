@@ -76,7 +76,7 @@ func newPackageHost(t *testing.T) *packageHost {
 	p := &packageHost{testHost: h, Checks: agenttest.Checks{Kernel: h.kernel}, loader: agenttest.Boots{Kernel: h.kernel}, root: t.TempDir(),
 		installed: map[string]string{"web": "1", "libc": "1"}, errs: map[string]error{}, hung: make(chan struct{}), release: make(chan struct{}),
 		keptKernels: make(chan []string, 100)}
-	p.running, p.config = maps.Clone(p.installed), update.Config{State: h.folder.State, Enabled: true}
+	p.running, p.config = maps.Clone(p.installed), update.Config{State: h.folder.State, Enabled: true, SharedProcess: true}
 	must(t, os.MkdirAll(filepath.Join(p.root, "var/lib/dpkg"), 0o755))
 	h.boots, h.limits.Proven = p.loader, time.Minute
 	h.adjust = func(o *agent.Options) {

@@ -300,7 +300,7 @@ func (s *testServer) wait(id fleet.HostID, what string, ok func(wire.Report) boo
 		delete(s.marks, id)
 	})
 	if !polltest.Eventually(func() bool {
-		s.locked(func() { reports = slices.Clone(s.reports[id]) })
+		s.locked(func() { reports = slices.Clip(s.reports[id]) }) // the list only grows
 		if from < 0 {
 			from = max(0, len(reports)-1)
 		}

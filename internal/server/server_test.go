@@ -21,6 +21,7 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/afloat-project/afloat/internal/base/polltest"
+	"github.com/afloat-project/afloat/internal/base/scratchtest"
 	"github.com/afloat-project/afloat/internal/model/audit"
 	"github.com/afloat-project/afloat/internal/model/bundle"
 	"github.com/afloat-project/afloat/internal/model/fleet"
@@ -30,7 +31,10 @@ import (
 	"github.com/afloat-project/afloat/internal/server/statedir"
 )
 
-func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
+func TestMain(m *testing.M) {
+	scratchtest.InMemory()
+	goleak.VerifyTestMain(m)
+}
 
 var operator = audit.Actor{Kind: audit.ActorOperator, Name: "root", Role: "admin", UID: new(uint32(0))}
 

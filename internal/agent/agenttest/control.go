@@ -4,8 +4,6 @@ import (
 	"bytes"
 	"context"
 	"errors"
-	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 	"time"
@@ -152,14 +150,13 @@ func (k *Kernel) Follow(ctx context.Context, each func(crash.Line)) error {
 	return nil
 }
 
-// stored returns the kernel's file, which is much cheaper than decoding it. It returns nil if the file is
+// stored returns the kernel's file, which the caller must not change. It returns nil if the file is
 // unreadable or out of date.
 func (k *Kernel) stored() []byte {
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	data, err := os.ReadFile(filepath.Join(k.dir, "kernel.json"))
-	if err != nil || k.held != nil {
+	if k.held != nil || !k.refresh() {
 		return nil
 	}
-	return data
+	return k.seenData
 }

@@ -155,6 +155,7 @@ type Kernel struct {
 	// seen is the state that look last decoded, from the bytes seenData.
 	seen     machine
 	seenData []byte
+	buffer   []byte // for read
 }
 
 // Hold keeps the kernel in memory: thousands of them would spend more time on their files than
@@ -219,7 +220,7 @@ func (k *Kernel) look(f func(*machine) error) error {
 
 // refresh reports whether seen is now the state in the file.
 func (k *Kernel) refresh() bool {
-	data, err := os.ReadFile(filepath.Join(k.dir, "kernel.json"))
+	data, err := k.read()
 	if err != nil || len(data) == 0 {
 		return false
 	}
@@ -230,8 +231,25 @@ func (k *Kernel) refresh() bool {
 	if json.Unmarshal(data, &m) != nil {
 		return false
 	}
-	k.seen, k.seenData = m, data
+	k.seen, k.seenData = m, slices.Clone(data)
 	return true
+}
+
+// read returns the file in a buffer that the next call reuses. Each agent looks at it about a hundred times
+// a second, and os.ReadFile takes three times as many system calls. The file is only ever replaced.
+func (k *Kernel) read() ([]byte, error) {
+	fd, err := unix.Open(filepath.Join(k.dir, "kernel.json"), unix.O_RDONLY|unix.O_CLOEXEC, 0)
+	if err != nil {
+		return nil, err
+	}
+	defer unix.Close(fd)
+	for {
+		n, err := unix.Pread(fd, k.buffer, 0)
+		if err != nil || n < len(k.buffer) {
+			return k.buffer[:max(0, n)], err
+		}
+		k.buffer = make([]byte, 2*n+4096)
+	}
 }
 
 func (k *Kernel) changeFile(f func(*machine) error) (err error) {
