@@ -1,10 +1,13 @@
 package cli
 
 import (
+	"bytes"
 	"cmp"
+	"context"
 	"crypto/ed25519"
 	"encoding/json"
 	"fmt"
+	"io"
 	"net"
 	"os"
 	"os/exec"
@@ -21,12 +24,14 @@ import (
 	"github.com/afloat-project/afloat/internal/agent/agenttest"
 	"github.com/afloat-project/afloat/internal/base/polltest"
 	"github.com/afloat-project/afloat/internal/base/porttest"
+	"github.com/afloat-project/afloat/internal/cli/clitest"
 	"github.com/afloat-project/afloat/internal/model/bundle"
 	"github.com/afloat-project/afloat/internal/model/kernel"
 )
 
 func TestMain(m *testing.M) {
-	testscript.Main(m, map[string]func(){
+	clitest.ServeIfWorker(Main)
+	testscript.Main(withWorkers{m}, map[string]func(){
 		"afloat": func() { os.Exit(Main()) },
 		// The real agent on the pretended kernel in $AFLOAT_TEST_KERNEL.
 		"afloat-agent":  func() { agenttest.Main() },
@@ -52,6 +57,8 @@ func scriptParams(t *testing.T, dir string) testscript.Params {
 		Files: scriptsIn(t, dir),
 		Setup: func(e *testscript.Env) error {
 			e.Values[agentsKey{}] = map[string]*exec.Cmd{}
+			e.Setenv("PATH", workers.Dir+":"+e.Getenv("PATH"))
+			e.Setenv(clitest.EnvSocket, workers.Socket())
 			e.Setenv("CONTRIB", contrib)
 			e.Setenv("GOGC", os.Getenv("GOGC"))
 			e.Setenv("AFLOAT_DEBIAN_SNAPSHOT", "off")
@@ -98,19 +105,21 @@ func moduleSeal(ts *testscript.TestScript, _ bool, args []string) {
 	ts.Check(os.WriteFile(ts.MkAbs(args[1]), file, 0o644))
 }
 
-// host NAME lets a host with a pretended kernel join, and runs its agent until the script ends.
+// host NAME lets a host with a pretended kernel join, waits for its first report, and runs its agent until the script ends.
 func host(ts *testscript.TestScript, _ bool, args []string) {
 	dir := ts.MkAbs(args[0])
 	run := func(name string, line ...string) *exec.Cmd {
-		cmd := exec.Command(filepath.Join(filepath.SplitList(ts.Getenv("PATH"))[0], name), line...)
+		cmd := exec.Command(name, line...)
 		cmd.Dir = ts.MkAbs(".")
 		cmd.Env = append(os.Environ(), "AFLOAT_SOCKET="+ts.Getenv("AFLOAT_SOCKET"), "AFLOAT_TEST_KERNEL="+filepath.Join(dir, "kernel"))
 		return cmd
 	}
-	out, err := run("afloat", "token", "create", "-o", "json").Output()
-	ts.Check(err)
+	var out bytes.Buffer
+	create := run("afloat", "token", "create", "-o", "json")
+	create.Stdout, create.Stderr = &out, io.Discard
+	ts.Check(workers.Run(context.Background(), create, create.Args))
 	var made api.CreatedToken
-	ts.Check(json.Unmarshal(out, &made))
+	ts.Check(json.Unmarshal(out.Bytes(), &made))
 	folders := []string{"--state", filepath.Join(dir, "state"), "--config", filepath.Join(dir, "etc")}
 	if out, err := run("afloat-agent", append(folders, "join", "--server", made.Server, "--token", made.Token,
 		"--publisher-key", "pub.pub", "--name", args[0])...).CombinedOutput(); err != nil {
@@ -120,6 +129,7 @@ func host(ts *testscript.TestScript, _ bool, args []string) {
 	all[args[0]] = run("afloat-agent", append(folders, "run")...)
 	ts.Check(all[args[0]].Start())
 	ts.Defer(func() { end(all[args[0]]) })
+	until(ts, false, []string{`"boot": "[^"]`, "afloat", "host", "list", "--select", "name=" + args[0], "-o", "json"})
 }
 
 // agentsKey is where a script keeps its agents by host.
@@ -149,9 +159,9 @@ func until(ts *testscript.TestScript, neg bool, args []string) {
 	var out []byte
 	var err error
 	if !polltest.Eventually(func() bool {
-		cmd := exec.Command(filepath.Join(filepath.SplitList(ts.Getenv("PATH"))[0], args[1]), args[2:]...)
+		cmd := exec.Command(args[1], args[2:]...)
 		cmd.Dir, cmd.Env = ts.MkAbs("."), append(os.Environ(), "AFLOAT_SOCKET="+ts.Getenv("AFLOAT_SOCKET"))
-		out, err = cmd.CombinedOutput()
+		out, err = combinedOutput(cmd)
 		return (err != nil) == neg && want.Match(out)
 	}) {
 		ts.Fatalf("%v: %v, never %q:\n%s", args[1:], err, args[0], out)
@@ -199,12 +209,13 @@ func ports(ts *testscript.TestScript, _ bool, _ []string) {
 
 // as UID COMMAND... runs a command as another user of group 0; the script has made sure that this is root.
 func as(ts *testscript.TestScript, neg bool, args []string) {
-	program := filepath.Join(filepath.SplitList(ts.Getenv("PATH"))[0], args[1])
+	program, err := exec.LookPath(args[1])
+	ts.Check(err)
 	for _, dir := range []string{filepath.Dir(program), filepath.Dir(filepath.Dir(program))} {
 		ts.Check(os.Chmod(dir, 0o755)) // or the other user cannot run it
 	}
 	line := append([]string{"--reuid=" + args[0], "--regid=0", "--clear-groups", program}, args[2:]...)
-	err := ts.Exec("setpriv", line...)
+	err = ts.Exec("setpriv", line...)
 	if (err == nil) == neg {
 		ts.Fatalf("as %s: %v", args[0], err)
 	}

@@ -11,17 +11,17 @@ import (
 	"testing"
 
 	"github.com/afloat-project/afloat/internal/cli"
+	"github.com/afloat-project/afloat/internal/cli/clitest"
 )
 
 // TestMain puts the test binary on PATH as afloat, which saves building the real one.
 // It also stands in for curl, so that the tests need only Go.
 func TestMain(m *testing.M) {
+	clitest.ServeIfWorker(cli.Main)
 	var err error
 	switch filepath.Base(os.Args[0]) {
 	case "afloat":
 		os.Exit(cli.Main())
-	case workerName:
-		err = serveCalls()
 	case "curl":
 		err = printURL(os.Args[len(os.Args)-1])
 	default:
@@ -53,16 +53,19 @@ func runWithCLI(m *testing.M) error {
 	if err != nil {
 		return err
 	}
-	for _, name := range []string{"afloat", workerName, "curl"} {
+	for _, name := range []string{"afloat", "curl"} {
 		if err := os.Symlink(self, filepath.Join(dir, name)); err != nil {
 			return err
 		}
 	}
-	if err := os.Setenv("PATH", dir+string(os.PathListSeparator)+os.Getenv("PATH")); err != nil {
-		return err
+	workers, err := clitest.Open(filepath.Join(dir, "afloat"))
+	if err != nil {
+		return errors.Join(err, os.RemoveAll(dir))
 	}
-	var workers workerPool
-	runProgram = workers.run
-	m.Run()
-	return errors.Join(workers.close(), os.RemoveAll(dir))
+	err = errors.Join(os.Setenv("PATH", workers.Dir+":"+dir+":"+os.Getenv("PATH")), os.Setenv(clitest.EnvSocket, workers.Socket()))
+	if err == nil {
+		runProgram = runWith(workers)
+		m.Run()
+	}
+	return errors.Join(err, workers.Close(), os.RemoveAll(dir))
 }
