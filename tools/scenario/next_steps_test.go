@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -15,7 +16,7 @@ import (
 )
 
 // TestNextSteps plays each attention script until its item is raised, and runs the steps that are offered then.
-// Each step that changes something gets a play of its own.
+// Each step that changes something gets a play of its own. The steps that only read share the first.
 func TestNextSteps(t *testing.T) {
 	for _, kind := range attention.Kinds() {
 		t.Run(string(kind.Name), func(t *testing.T) {
@@ -25,16 +26,14 @@ func TestNextSteps(t *testing.T) {
 				t.Fatal(err)
 			}
 			trouble, _, _ := strings.Cut(string(script), "\nexpect raised "+string(kind.Name)+"\n")
-			p := stepPlayer{t, trouble, t.TempDir()}
-			var reading []nextstep.Step
-			for _, step := range p.offered() {
-				if step.Reads() {
-					reading = append(reading, step)
-				} else {
-					p.run(step)
-				}
+			p := &stepPlayer{T: t, script: trouble, dir: t.TempDir()}
+			defer p.closeWorld()
+			offered := p.offered()
+			p.run(slices.DeleteFunc(slices.Clone(offered), func(step nextstep.Step) bool { return !step.Reads() })...)
+			for _, step := range slices.DeleteFunc(offered, nextstep.Step.Reads) {
+				p.run(step)
+				p.closeWorld()
 			}
-			p.run(reading...)
 		})
 	}
 }
@@ -43,15 +42,36 @@ func TestNextSteps(t *testing.T) {
 type stepPlayer struct {
 	*testing.T
 	script, dir string
+	runner      *runner // nil until the script is played, and once a step has changed its world
+	out         strings.Builder
+	hasSecond   bool // the world has a second administrator
 }
 
-func (p stepPlayer) play(lines ...string) {
-	if out, err := playText(p.T, p.script+"\n"+strings.Join(lines, "\n")+"\n"); err != nil {
-		p.Fatalf("%v\n\n%s", err, out)
+func (p *stepPlayer) play(lines ...string) {
+	if p.runner == nil {
+		w, err := newWorld(p.Context())
+		if err != nil {
+			p.Fatal(err)
+		}
+		p.out.Reset()
+		p.runner, lines = newRunner(w, &p.out), slices.Insert(lines, 0, p.script)
+	}
+	if err := p.runner.play(p.Context(), strings.NewReader(strings.Join(lines, "\n"))); err != nil {
+		p.Fatalf("%v\n\n%s", err, &p.out)
 	}
 }
 
-func (p stepPlayer) read(name string) string {
+func (p *stepPlayer) closeWorld() {
+	if p.runner == nil {
+		return
+	}
+	if err := p.runner.close(); err != nil {
+		p.Error(err)
+	}
+	p.runner, p.hasSecond = nil, false
+}
+
+func (p *stepPlayer) read(name string) string {
 	text, err := os.ReadFile(filepath.Join(p.dir, name))
 	if err != nil {
 		p.Fatal(err)
@@ -59,14 +79,14 @@ func (p stepPlayer) read(name string) string {
 	return string(text)
 }
 
-func readJSON[T api.Overview | []api.Host](p stepPlayer, name string) (value T) {
+func readJSON[T api.Overview | []api.Host](p *stepPlayer, name string) (value T) {
 	if err := json.Unmarshal([]byte(p.read(name)), &value); err != nil {
 		p.Fatalf("%s: %v", name, err)
 	}
 	return value
 }
 
-func (p stepPlayer) offered() []nextstep.Step {
+func (p *stepPlayer) offered() []nextstep.Step {
 	p.play("$ cd " + p.dir + `; afloat status -o json >status; afloat host list -o json >hosts; for h in $(sed -n 's/^    "id": "\(.*\)",/\1/p' hosts); do afloat host explain $h >$h; done`)
 	steps := nextstep.OfStatus(readJSON[api.Overview](p, "status"))
 	if len(steps) == 0 {
@@ -78,8 +98,12 @@ func (p stepPlayer) offered() []nextstep.Step {
 	return nextstep.Distinct(steps)
 }
 
-func (p stepPlayer) run(steps ...nextstep.Step) {
-	lines := []string{"key second admin", "$ afloat host list -o json >" + p.dir + "/before"}
+func (p *stepPlayer) run(steps ...nextstep.Step) {
+	if !p.hasSecond {
+		p.play("key second admin")
+		p.hasSecond = true
+	}
+	lines := []string{"$ afloat host list -o json >" + p.dir + "/before"}
 	for i, step := range steps {
 		who := "$"
 		if strings.HasPrefix(step.Command, "afloat approval confirm") {
