@@ -3,6 +3,7 @@ package edge
 import (
 	"crypto/ed25519"
 	"runtime"
+	"sync"
 	"time"
 )
 
@@ -27,8 +28,8 @@ func reconnectSpread(hosts, cores int, check time.Duration) time.Duration {
 	return time.Duration(hosts) * reserve / time.Duration(min(cores, usefulCores))
 }
 
-// signatureCheckTime returns the fastest of a few checks, which other load rarely affects.
-func signatureCheckTime() time.Duration {
+// signatureCheckTime returns the fastest of a few checks, which other load rarely affects. A process measures it once.
+var signatureCheckTime = sync.OnceValue(func() time.Duration {
 	key := ed25519.NewKeyFromSeed(make([]byte, ed25519.SeedSize))
 	public, signature := ed25519.PublicKey(key[ed25519.SeedSize:]), ed25519.Sign(key, nil)
 	fastest := maxHostReserve
@@ -39,4 +40,4 @@ func signatureCheckTime() time.Duration {
 		}
 	}
 	return fastest
-}
+})

@@ -169,7 +169,7 @@ func (j identityJSON) open() (*Identity, error) {
 		{"storage account", j.Storage, &id.storage, nkeys.PrefixByteAccount},
 		{"signing", j.Signing, &id.signing, nkeys.PrefixByteAccount},
 	} {
-		pair, err := nkeys.FromSeed([]byte(k.seed))
+		pair, err := derived(nkeys.FromSeed([]byte(k.seed)))
 		if err != nil {
 			return nil, fmt.Errorf("%s key: %w", k.name, err)
 		}
@@ -187,10 +187,10 @@ func (j identityJSON) open() (*Identity, error) {
 		return nil, err
 	}
 	id.ca = ca
-	if id.operatorSigner, err = nkeys.CreateOperator(); err != nil {
+	if id.operatorSigner, err = derived(nkeys.CreateOperator()); err != nil {
 		return nil, err
 	}
-	if id.serverSigner, err = nkeys.CreateAccount(); err != nil {
+	if id.serverSigner, err = derived(nkeys.CreateAccount()); err != nil {
 		return nil, err
 	}
 	return id, nil

@@ -136,6 +136,6 @@ func (s *storedSecrets) open(caCert []byte) (secrets, error) {
 		return secrets{}, errors.New("the private keys are missing")
 	}
 	ca, caErr := openCA(s.CAKey, caCert)
-	signing, signingErr := nkeys.FromSeed([]byte(s.Signing))
+	signing, signingErr := derived(nkeys.FromSeed([]byte(s.Signing)))
 	return secrets{ca: ca, orders: ed25519.NewKeyFromSeed(s.Orders), signing: signing, peerKey: s.PeerKey}, errors.Join(caErr, signingErr)
 }

@@ -40,7 +40,7 @@ func OpenBoard(ctx context.Context, nc *nats.Conn, replicas int) (*Board, error)
 		return nil, fmt.Errorf("open the board: %w", err)
 	}
 	b := &Board{js: js, Rings: make(chan struct{}, 1)}
-	b.stream, err = maker{resentLookups{js}, Options{Shared: true, Replicas: replicas}}.stream(ctx,
+	b.stream, err = maker{js: resentLookups{js}, o: Options{Shared: true, Replicas: replicas}}.stream(ctx,
 		jetstream.StreamConfig{Name: boardStream, Subjects: []string{boardPrefix + "*"}, MaxMsgsPerSubject: 1})
 	if err == nil {
 		_, err = nc.Subscribe(boardBell, b.ring)

@@ -121,14 +121,18 @@ func (e entry) place() place { return place{e.Bucket, e.Key} }
 // mend gives the buckets back what they have lost, and begins the copy anew. It
 // returns how many entries were lost in each bucket. A bucket that has lost
 // anything is made anew: what is written to damaged files may be lost again.
-func (c *registryCopy) mend(ctx context.Context, js jetstream.JetStream, buckets ...*jetstream.KeyValue) (map[string]int, error) {
+func (c *registryCopy) mend(ctx context.Context, js jetstream.JetStream, unwritten map[string]bool, buckets ...*jetstream.KeyValue) (map[string]int, error) {
 	copied, err := c.newest()
 	if err != nil {
 		return nil, fmt.Errorf("read %s: %w", copyName, err)
 	}
 	lost, all := map[string]int{}, map[place]entry{}
 	for _, kv := range buckets {
-		has, err := entries(ctx, *kv)
+		var err error
+		has := map[place]entry{}
+		if !unwritten[(*kv).Bucket()] {
+			has, err = entries(ctx, *kv)
+		}
 		if err != nil && (!errors.Is(err, errStalled) || len(copied) == 0) {
 			return nil, err
 		}

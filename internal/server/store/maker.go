@@ -12,6 +12,19 @@ import (
 type maker struct {
 	js jetstream.JetStream
 	o  Options
+	// first is set if the store is this server's own, and has no stream yet.
+	first bool
+	// unwritten has the buckets of this server's own store to which nothing was ever written.
+	unwritten map[string]bool
+}
+
+func newMaker(ctx context.Context, js jetstream.JetStream, o Options) maker {
+	m := maker{js: js, o: o, unwritten: map[string]bool{}}
+	if !o.Shared {
+		account, err := js.AccountInfo(ctx) // after an error, the first stream reports the cause
+		m.first = err == nil && account.Streams == 0
+	}
+	return m
 }
 
 // stream opens one by its configuration. A shared one that is there stays as it is:
@@ -25,7 +38,11 @@ func (m maker) stream(ctx context.Context, c jetstream.StreamConfig) (s jetstrea
 	}
 	if !m.o.Shared || errors.Is(err, jetstream.ErrStreamNotFound) {
 		c.Storage, c.Replicas, c.AllowDirect = jetstream.FileStorage, m.o.Replicas, !m.o.Shared
-		s, err = m.js.CreateOrUpdateStream(ctx, c)
+		create := m.js.CreateOrUpdateStream
+		if m.first { // this saves a failed update for each stream
+			create = m.js.CreateStream
+		}
+		s, err = create(ctx, c)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("stream %s: %w", c.Name, err)
@@ -35,13 +52,14 @@ func (m maker) stream(ctx context.Context, c jetstream.StreamConfig) (s jetstrea
 
 // bucket opens keys with their last values. Its stream is as the format of NATS wants it.
 func (m maker) bucket(ctx context.Context, name string) (jetstream.KeyValue, error) {
-	_, err := m.stream(ctx, jetstream.StreamConfig{
+	stream, err := m.stream(ctx, jetstream.StreamConfig{
 		Name: "KV_" + name, Subjects: []string{"$KV." + name + ".>"},
 		MaxMsgsPerSubject: 1, AllowRollup: true, DenyDelete: true, Discard: jetstream.DiscardNew,
 	})
 	if err != nil {
 		return nil, err
 	}
+	m.unwritten[name] = !m.o.Shared && stream.CachedInfo().State.LastSeq == 0
 	return m.js.KeyValue(ctx, name)
 }
 

@@ -90,11 +90,12 @@ func Open(ctx context.Context, nc *nats.Conn, o Options) (*Store, error) {
 	if o.Shared {
 		s.js = resentLookups{js}
 	}
-	if err := s.open(ctx, maker{s.js, o}); err != nil {
+	m := newMaker(ctx, s.js, o)
+	if err := s.open(ctx, m); err != nil {
 		return nil, fmt.Errorf("open store: %w", err)
 	}
 	if o.Copy != nil {
-		if err := s.mirror(ctx, o.Copy, o.Owner); err != nil {
+		if err := s.mirror(ctx, o.Copy, o.Owner, m.unwritten); err != nil {
 			return nil, fmt.Errorf("open store: %w", err)
 		}
 	}
@@ -150,12 +151,12 @@ func (s *Store) open(ctx context.Context, m maker) (err error) {
 }
 
 // mirror mends the registry from its second copy, and keeps one from then on.
-func (s *Store) mirror(ctx context.Context, dir *os.Root, owner string) (err error) {
+func (s *Store) mirror(ctx context.Context, dir *os.Root, owner string, unwritten map[string]bool) (err error) {
 	if s.Short, err = s.Events.keepCopy(ctx, dir, owner); err != nil {
 		return err
 	}
 	s.copy = &registryCopy{copyFile: copyFile{dir: dir, owner: owner}}
-	if s.Mended, err = s.copy.mend(ctx, s.js, &s.hosts, &s.tokens, &s.catalog, &s.withdrawals, &s.feeds); err != nil {
+	if s.Mended, err = s.copy.mend(ctx, s.js, unwritten, &s.hosts, &s.tokens, &s.catalog, &s.withdrawals, &s.feeds); err != nil {
 		return err
 	}
 	for _, kv := range []*jetstream.KeyValue{&s.hosts, &s.tokens, &s.catalog, &s.withdrawals, &s.feeds} {

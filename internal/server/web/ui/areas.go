@@ -96,16 +96,17 @@ func (p *Pages) parseTemplates() error {
 	for _, a := range p.areas {
 		shared.Funcs(a.funcs)
 	}
-	if _, err := shared.ParseFS(files, "pages/partials/*.html"); err != nil {
-		return err
-	}
+	partials := sync.OnceValues(func() (*template.Template, error) { return shared.ParseFS(files, "pages/partials/*.html") })
 	names, err := fs.Glob(files, "pages/*.html")
 	if err != nil {
 		return err
 	}
 	for _, name := range names {
 		p.drawn[strings.TrimSuffix(path.Base(name), ".html")] = sync.OnceValues(func() (*template.Template, error) {
-			t, err := shared.Clone()
+			t, err := partials()
+			if err == nil {
+				t, err = t.Clone()
+			}
 			if err != nil {
 				return nil, err
 			}
