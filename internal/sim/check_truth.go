@@ -31,14 +31,20 @@ func (c *checker) truth() {
 }
 
 func (c *checker) trueBudget(r *rollout.Rollout, b policy.Budget) {
-	counts := func(h *host) bool {
-		_, grouped := h.labels[b.GroupBy]
-		return !h.away && (grouped || b.GroupBy == "") && b.Select.Matches(h.labels)
+	groupOf := func(h *host) (value string, counts bool) {
+		if counts = !h.away && b.Select.Matches(h.labels); counts && b.GroupBy != "" {
+			value, counts = h.labels[b.GroupBy]
+		}
+		return value, counts
 	}
 	total, out, rescues := map[string]int{}, map[string]int{}, false
 	for i := range c.w.hosts {
-		if h := &c.w.hosts[i]; h.outByOrder() && counts(h) && c.w.state.Host(h.id).Rollout == r.ID && !c.host(h.id).wasOut {
-			out[h.labels[b.GroupBy]]++
+		h := &c.w.hosts[i]
+		if !h.outByOrder() {
+			continue
+		}
+		if value, counts := groupOf(h); counts && c.w.state.Host(h.id).Rollout == r.ID && !c.host(h.id).wasOut {
+			out[value]++
 			rescues = rescues || c.host(h.id).rescued
 		}
 	}
@@ -46,8 +52,8 @@ func (c *checker) trueBudget(r *rollout.Rollout, b policy.Budget) {
 		return
 	}
 	for i := range c.w.hosts {
-		if h := &c.w.hosts[i]; counts(h) {
-			total[h.labels[b.GroupBy]]++
+		if value, counts := groupOf(&c.w.hosts[i]); counts {
+			total[value]++
 		}
 	}
 	for value, n := range out {

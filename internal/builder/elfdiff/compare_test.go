@@ -378,7 +378,7 @@ func TestCompareStaticLocalByUse(t *testing.T) {
 	orig := prelude + body
 	patched := prelude + `int h(int a) { static int count = 9; count ^= a; return count; }` +
 		strings.Replace(body, `"g%d", count) + 1`, `"g%d", count) + 2`, 1)
-	o, p := read(t, compile(t, orig)), read(t, compile(t, patched))
+	o, p := read(t, original(t, "gcc", orig, kernelFlags...)), read(t, compile(t, patched))
 	d, err := Compare(o, p, Options{})
 	if err != nil {
 		t.Fatal(err)

@@ -6,6 +6,8 @@ import (
 	"os/exec"
 	"path/filepath"
 	"slices"
+	"strings"
+	"sync"
 	"testing"
 )
 
@@ -44,6 +46,22 @@ func compileWith(t testing.TB, compiler, source string, flags ...string) []byte 
 	return object
 }
 
+// originals has the results of original, by its arguments.
+var originals sync.Map
+
+// original is compileWith for the unpatched side of a comparison, which many cases share.
+// The patched side is always compiled anew, so that equal sources still come from different directories.
+func original(t testing.TB, compiler, source string, flags ...string) []byte {
+	t.Helper()
+	key := strings.Join(append([]string{compiler, source}, flags...), "\x00")
+	object, found := originals.Load(key)
+	if !found {
+		object = compileWith(t, compiler, source, flags...)
+		originals.Store(key, object)
+	}
+	return slices.Clone(object.([]byte))
+}
+
 func read(t *testing.T, object []byte) *Object {
 	t.Helper()
 	o, err := Read(bytes.NewReader(object))
@@ -55,7 +73,7 @@ func read(t *testing.T, object []byte) *Object {
 
 func diff(t *testing.T, orig, patched string) *Diff {
 	t.Helper()
-	d, err := Compare(read(t, compile(t, orig)), read(t, compile(t, patched)), Options{})
+	d, err := Compare(read(t, original(t, "gcc", orig, kernelFlags...)), read(t, compile(t, patched)), Options{})
 	if err != nil {
 		t.Fatal(err)
 	}

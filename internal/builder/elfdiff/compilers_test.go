@@ -61,7 +61,7 @@ func compilerDiff(t *testing.T, compiler, orig, patched string) *Diff {
 	if strings.HasPrefix(compiler, "clang") {
 		flags = clangFlags()
 	}
-	o, p := compileWith(t, compiler, prelude+orig, flags...), compileWith(t, compiler, prelude+patched, flags...)
+	o, p := original(t, compiler, prelude+orig, flags...), compileWith(t, compiler, prelude+patched, flags...)
 	d, err := Compare(read(t, o), read(t, p), Options{})
 	if err != nil {
 		t.Fatal(err)

@@ -42,7 +42,7 @@ func TestFolded(t *testing.T) {
 			if tt.name == "both alike" {
 				n = 2
 			}
-			o, p := read(t, compile(t, prelude+tt.source)), read(t, compile(t, prelude+strings.Replace(tt.source, tt.old, tt.new, n)))
+			o, p := read(t, original(t, "gcc", prelude+tt.source, kernelFlags...)), read(t, compile(t, prelude+strings.Replace(tt.source, tt.old, tt.new, n)))
 			d, err := Compare(o, p, Options{Unhooked: tt.unhooked})
 			if err != nil {
 				t.Fatal(err)

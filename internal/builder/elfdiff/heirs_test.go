@@ -64,7 +64,7 @@ func TestCompareTypesByOtherNames(t *testing.T) {
 				}
 				patched = strings.ReplaceAll(patched, tt.replace[i], tt.replace[i+1])
 			}
-			refusals, _, err := CompareTypes(compileTypes(t, heirsBefore), compileTypes(t, patched))
+			refusals, _, err := CompareTypes(originalTypes(t, heirsBefore), compileTypes(t, patched))
 			if err != nil {
 				t.Fatal(err)
 			}

@@ -20,7 +20,7 @@ func TestScopeOfInlinedFunctions(t *testing.T) {
 				static inline void two(int a) { static int state = 4; state -= a; sink(&state); }
 				int f(int a) { one(a); two(a); return a; }`
 			patched := strings.Replace(source, "one(a); two(a)", "two(a); one(a)", 1)
-			d, err := Compare(read(t, compileWith(t, compiler, source, flags...)), read(t, compileWith(t, compiler, patched, flags...)), Options{})
+			d, err := Compare(read(t, original(t, compiler, source, flags...)), read(t, compileWith(t, compiler, patched, flags...)), Options{})
 			if err != nil || len(d.Refusals) > 0 || len(d.Changed) != 1 {
 				t.Fatalf("changed %v, refused %v, %v", names(d.Changed), d.Refusals, err)
 			}

@@ -2,9 +2,6 @@ package elfdiff
 
 import (
 	"errors"
-	"os"
-	"os/exec"
-	"path/filepath"
 	"strings"
 	"testing"
 )
@@ -12,24 +9,13 @@ import (
 // compileTypes compiles C with debug information.
 func compileTypes(t *testing.T, text string) *Object {
 	t.Helper()
-	gcc, err := exec.LookPath("gcc")
-	if err != nil {
-		t.Skip("needs gcc to compile an object")
-	}
-	dir := t.TempDir()
-	if err := os.WriteFile(filepath.Join(dir, "t.c"), []byte(text), 0o644); err != nil {
-		t.Fatal(err)
-	}
-	cmd := exec.Command(gcc, "-g", "-O2", "-c", "-o", "t.o", "t.c")
-	cmd.Dir = dir
-	if out, err := cmd.CombinedOutput(); err != nil {
-		t.Fatalf("%v\n%s", err, out)
-	}
-	object, err := os.ReadFile(filepath.Join(dir, "t.o"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	return read(t, object)
+	return read(t, compileWith(t, "gcc", text, "-g", "-O2"))
+}
+
+// originalTypes is compileTypes for the unpatched side.
+func originalTypes(t *testing.T, text string) *Object {
+	t.Helper()
+	return read(t, original(t, "gcc", text, "-g", "-O2"))
 }
 
 const typesBefore = `
@@ -98,7 +84,7 @@ func TestCompareTypes(t *testing.T) {
 			if tc.old != "" && !strings.Contains(typesBefore, tc.old) {
 				t.Fatalf("%q is not in the source", tc.old)
 			}
-			refusals, notes, err := CompareTypes(compileTypes(t, typesBefore), compileTypes(t, strings.Replace(typesBefore, tc.old, tc.new, 1)))
+			refusals, notes, err := CompareTypes(originalTypes(t, typesBefore), compileTypes(t, strings.Replace(typesBefore, tc.old, tc.new, 1)))
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -113,7 +99,7 @@ func TestCompareTypes(t *testing.T) {
 			}
 			for _, r := range refusals {
 				if r.Symbol == tc.symbol && strings.Contains(r.Why, tc.why) {
-					if r.Class != ClassType || r.Hint == "" || !strings.HasPrefix(r.Source, "t.c:") {
+					if r.Class != ClassType || r.Hint == "" || !strings.HasPrefix(r.Source, "unit.c:") {
 						t.Errorf("refusal %+v lacks class, hint or place", r)
 					}
 					return

@@ -14,7 +14,7 @@ func compareAll(t *testing.T, sources ...source) []*Diff {
 	var units []*Unit
 	for i, s := range sources {
 		o := Options{Object: string(rune('a'+i)) + ".o", Target: s.target, BuiltIn: s.target == "vmlinux"}
-		u, err := NewUnit(read(t, compile(t, prelude+s.before)), read(t, compile(t, prelude+s.after)), o)
+		u, err := NewUnit(read(t, original(t, "gcc", prelude+s.before, kernelFlags...)), read(t, compile(t, prelude+s.after)), o)
 		if err != nil {
 			t.Fatal(err)
 		}
