@@ -41,7 +41,7 @@ func (x Hint) Holds() bool { return len(x.Held) > 0 && !x.Released }
 
 // Evidence says what fails.
 func (x Hint) Evidence() string {
-	return strings.TrimSuffix(x.Subject.String()+" fails since the update: "+x.Detail, ": ")
+	return strings.TrimSuffix(x.String()+" fails since the update: "+x.Detail, ": ")
 }
 
 // Undo returns the command that takes the likeliest suspect back.

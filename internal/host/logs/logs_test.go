@@ -177,7 +177,7 @@ func TestJobs(t *testing.T) {
 	look := func() (found string) {
 		must(t, r.Follow(t.Context(), sources, tallies, count))
 		for _, f := range tallies.Findings() {
-			found += f.Subject.String() + ": " + f.Detail
+			found += f.String() + ": " + f.Detail
 		}
 		return found
 	}

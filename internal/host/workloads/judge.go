@@ -163,10 +163,11 @@ func judgeHealth(was origin, w workload, c change) finding {
 	outdated, worthWaiting := c.predates(h.probed), h.interval <= maxInterval
 	// Each probe runs the runtime's programs, so only a new one shows that the updated programs work.
 	probeIsDue := outdated && worthWaiting && c.now.Sub(c.Since) < 2*maxInterval
+	awaitsProbe := func() bool { return probeIsDue && c.replacesPrograms() }
 	switch {
 	case w.phase != running, h.status == "":
 		return noEvidence
-	case h.passes() && !(probeIsDue && c.replacesPrograms()):
+	case h.passes() && !awaitsProbe():
 		return works
 	case c.Began.IsZero(), !c.reaches(was):
 		return noEvidence

@@ -90,14 +90,17 @@ func (r Reading) OfConfiguration() bool { return r.Kind == NextStart && r.Name =
 
 // Observation returns the failure of a check as a symptom.
 func (r Reading) Observation() verdict.Observation {
-	code, text := verdict.AnswerFails, r.Subject.String()+" no longer works: "
+	code, text := verdict.AnswerFails, r.String()+" no longer works: "
+	if r.State == NotReady {
+		text = r.String() + " is not ready: "
+	}
 	switch {
 	case r.Relayed:
 		code = verdict.SiteFails
 	case r.OfConfiguration():
 		code, text = verdict.ConfigFails, "the configuration of "+r.Unit+" fails its test: "
 	case r.Kind == NextStart:
-		code, text = verdict.LinkFails, r.Subject.String()+" would not start again: "
+		code, text = verdict.LinkFails, r.String()+" would not start again: "
 	case r.Kind == WayIn:
 		code = verdict.LoginFails
 	case r.Kind == Workloads:
