@@ -77,14 +77,13 @@ rm /etc/ssh/sshd_config.d/lab.conf` + "\n" + leftNoTrace)
 		}},
 		// During the watch, the administrator locks everyone out, and a user occupies all of MaxStartups.
 		{name: "way-in-disturbed", want: allKept, watch: 100 * time.Second, bad: repack{name: "libpam-modules"},
-			setup: strictFail2ban + "echo 'MaxStartups 2' >/etc/ssh/sshd_config.d/lab.conf", units: []string{"ssh", "fail2ban"}, after: neverBanned,
+			setup: strictFail2ban + "echo 'ignoreip = 10.0.2.15' >>/etc/fail2ban/jail.local; echo 'MaxStartups 2' >/etc/ssh/sshd_config.d/lab.conf", units: []string{"ssh", "fail2ban"}, after: neverBanned,
 			names: []string{"SSH on port 22", "PAM for SSH logins", "PAM for console logins", "sudo"},
 			play: func(r *regressionRun) {
 				r.offer(r.c.bad, r.c.good)
 				r.everywhere(`systemd-run -q --unit=disturb sh -ec 'until grep -q "installed libpam-modules:.*+lab1" /var/log/dpkg.log; do sleep 1; done
 sleep 20; usermod -e 1 ops; touch /etc/nologin; sed -i /^%sudo/s/^/#/ /etc/sudoers
-for i in 1 2 3; do sleep 115 | setpriv --reuid=nobody busybox nc 10.0.2.15 22 & done; sleep 1000'
-fail2ban-client set sshd addignoreip 10.0.2.15`)
+for i in 1 2 3; do sleep 115 | setpriv --reuid=nobody busybox nc 10.0.2.15 22 & done; sleep 1000'`)
 				r.update()
 				r.everywhere(`journalctl -q -u ssh | grep -i MaxStartups; systemctl stop disturb
 usermod -e '' ops; rm /etc/nologin; sed -i 's/^#%sudo/%sudo/' /etc/sudoers`)
