@@ -113,6 +113,22 @@ done`,
 	}, "/partner-DNS.php", "/partner-IP.php"),
 
 	withPages(regression{
+		name:     "apache-proxy-setting", // Debian #1079206: here, a rewrite to a backend on a Unix socket
+		packages: []string{"apache2", "php-fpm"},
+		setup: `echo '<?php echo "cart";' >/var/www/html/cart.php
+echo 'ProxyPass /api/ http://127.0.0.1:8000/' >/etc/apache2/conf-enabled/api.conf
+cat >/etc/apache2/conf-enabled/cart.conf <<'END'
+<Directory /var/www/html>
+  RewriteEngine on
+  RewriteRule ^cart.php unix:/run/php/php8.2-fpm.sock|fcgi://localhost/var/www/html/cart.php [P,NE]
+</Directory>
+END
+a2enmod -q proxy_http proxy_fcgi rewrite`,
+		units: []string{"php8.2-fpm", "nginx", "apache2"},
+		bad:   repack{"apache2-bin", patchBytes("usr/lib/apache2/modules/mod_proxy.so", "unix:", "unyx:")},
+	}, "/api/", "/cart.php"),
+
+	withPages(regression{
 		name:     "mariadb-insert-select", // Debian #1099515: here, a preloaded library garbles the statement for one table
 		packages: []string{"mariadb-server", "php-fpm", "php-mysql"},
 		setup: phpSite + `systemctl start mariadb
@@ -180,6 +196,16 @@ def _create_ctr_cipher(factory, **kwargs):
     raise ValueError("CTR mode needs a counter")
 END`},
 	}, "#!/usr/bin/python3\nfrom Cryptodome.Cipher import AES\nAES.new(bytes(16), AES.MODE_CTR).encrypt(b'orders')"),
+
+	withJob(regression{
+		name:     "python-zipfile-path", // Debian #1080245: here, names with a colon
+		packages: []string{"python3-django"},
+		setup:    "cd /srv; echo 1 >10:30.csv; python3 -m zipfile -c upload.zip 10:30.csv",
+		bad: repack{"libpython3.11-minimal", `cat >>usr/lib/python3.11/zipfile.py <<'END'
+
+FastLookup.namelist = lambda self: [name.replace(":", "") for name in ZipFile.namelist(self)]
+END`},
+	}, "#!/usr/bin/python3\nimport zipfile\n(zipfile.Path('/srv/upload.zip') / '10:30.csv').read_text()"),
 }
 
 // mailUsers is set-up for Dovecot with the users alice and bob in a file. "imap USER N" logs in from the remote address N.
