@@ -49,6 +49,9 @@
 # how long each service that a package update restarted must stay up before the host returns to rotation
 #settle-for: 10s
 
+# turn off the built-in checks and hints for these services or kinds of signal, such as nginx, "php*" or way-in; "*" turns off all
+#skip-signals:
+
 # how long the kernel may take to switch all tasks to a live patch before the agent reverts it
 #stall-after: 1m
 

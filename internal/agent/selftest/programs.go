@@ -37,7 +37,7 @@ var programs = []program{
 	{name: "systemctl", parsed: []string{"--all --full --kill-who=main --no-block --no-legend --no-pager --now --plain --property=Id --root=/ --signal=KILL --state=active --type=service --value --wait"},
 		listed: "daemon-reexec daemon-reload is-enabled is-system-running kill list-jobs list-units reboot reload reset-failed restart show"},
 	{name: "systemd-run", parsed: []string{"--collect --description=x --property=KillMode=process --quiet --scope --setenv=A=b --unit=x --wait"}},
-	{name: "journalctl", parsed: []string{"--lines=1 --no-hostname --no-pager --output=json --output-fields=MESSAGE --quiet --reverse --since=@1 --unit=x"}},
+	{name: "journalctl", parsed: []string{"--lines=1 --no-hostname --no-pager --output=json --output-fields=MESSAGE --quiet --reverse --since=@1 --until=@2 --unit=x"}},
 	{name: "journalctl", parsed: []string{"--grep=x"}, advisory: true},
 	{name: "loginctl", parsed: []string{"--property=Class"}, listed: "show-session"},
 	{name: "busctl", listed: "call"},

@@ -79,11 +79,12 @@ func TestSettings(t *testing.T) {
 		t.Errorf("%s is not what the flags are (%v); go test ./internal/agent/settings -run TestSettings -update writes it anew", path, err)
 	}
 
-	// bundle-cache, data-stores and vendor have no default to show.
+	// bundle-cache, data-stores, skip-signals and vendor have no default to show.
 	active := regexp.MustCompile(`(?m)^#([a-z]|  )`).ReplaceAllString(want, "$1")
 	active = regexp.MustCompile(`bundle-cache:`).ReplaceAllString(active, "$0 http://cache:8080")
 	active = regexp.MustCompile(`(?m)^vendor:`).ReplaceAllString(active, "$0 kpatch")
 	active = regexp.MustCompile(`(?m)^data-stores:`).ReplaceAllString(active, "$0 [influxdb2]")
+	active = regexp.MustCompile(`(?m)^skip-signals:`).ReplaceAllString(active, "$0 [nginx]")
 	s, err := load(configDir(t, files{fileName: active}))
 	must(t, err)
 	if keys := len(defaults.readers()) - len([]string{"config", "state"}); len(s.fields) != keys {

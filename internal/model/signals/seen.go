@@ -36,7 +36,7 @@ func SeenOf(after Readings, restarted []string) (s Seen) {
 	}
 	for _, unit := range restarted {
 		checked := slices.ContainsFunc(ofRestarted, func(r Reading) bool { return r.Unit == unit })
-		if !checked && len(s.Unchecked) < MaxSeen {
+		if !checked && strings.HasSuffix(unit, ".service") && len(s.Unchecked) < MaxSeen {
 			s.Unchecked = append(s.Unchecked, unit)
 		}
 		if after.In(Unknown).Has(Subject{NextStart, unit, Configuration}) && len(s.Untested) < MaxSeen {

@@ -34,7 +34,7 @@ func TestSeen(t *testing.T) {
 		{Subject: Subject{Kind: Answer, Unit: "redis.service", Name: "ping"}},
 		site("a", Works), site("b", Works),
 	}
-	s := SeenOf(after, []string{"app.service", "nginx.service", "redis.service"})
+	s := SeenOf(after, []string{"app.service", "init.scope", "nginx.service", "redis.service"})
 	if want := []string{"nginx.service: a, b", "sudo"}; !slices.Equal(s.Lines(), want) {
 		t.Errorf("seen to work: %q, want %q", s.Lines(), want)
 	}
