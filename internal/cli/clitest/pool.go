@@ -111,7 +111,7 @@ func (p *Pool) accept() {
 		p.relays.Go(func() {
 			defer conn.Close()
 			if err := p.answer(conn); err != nil {
-				fmt.Fprintln(os.Stderr, "clitest:", err)
+				fmt.Fprintln(firstStderr, "clitest:", err)
 			}
 		})
 	}
@@ -149,7 +149,7 @@ func (p *Pool) runRelayed(ctx context.Context, c call) byte {
 		return 128 + byte(syscall.SIGPIPE)
 	}
 	if err != nil {
-		fmt.Fprintln(os.Stderr, "clitest:", err)
+		fmt.Fprintln(firstStderr, "clitest:", err)
 		return failed
 	}
 	return byte(code)

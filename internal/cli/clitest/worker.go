@@ -20,6 +20,9 @@ const workerName = "afloat-worker"
 // firstEnv is the environment with which this process and its workers start.
 var firstEnv = os.Environ()
 
+// firstStderr is the standard error from before the tests. testing.M.Run replaces os.Stderr while the pool already serves.
+var firstStderr = os.Stderr
+
 // worker is the test's end of a process that serves calls.
 type worker struct {
 	process *exec.Cmd
@@ -49,7 +52,7 @@ func startWorker(program string) (*worker, error) {
 	if err != nil {
 		return nil, err
 	}
-	process := &exec.Cmd{Path: program, Args: []string{workerName}, Env: firstEnv, Stderr: os.Stderr, ExtraFiles: []*os.File{theirs}}
+	process := &exec.Cmd{Path: program, Args: []string{workerName}, Env: firstEnv, Stderr: firstStderr, ExtraFiles: []*os.File{theirs}}
 	if err := process.Start(); err != nil {
 		return nil, errors.Join(err, conn.Close())
 	}
