@@ -26,10 +26,10 @@ def application(environ, start):
 END
 printf '%s\n' '[Service]' User=www-data RuntimeDirectory=app WorkingDirectory=/srv 'ExecStart=/usr/bin/gunicorn -b unix:/run/app/app.sock app' \
   '[Install]' WantedBy=multi-user.target >/etc/systemd/system/app.service
-echo 'server { listen 8001; server_name app.test; location / { proxy_set_header Host $host; proxy_pass http://unix:/run/app/app.sock; } }' >/etc/nginx/conf.d/app.conf
+echo 'server { listen 8011; server_name app.test; location / { proxy_set_header Host $host; proxy_pass http://unix:/run/app/app.sock; } }' >/etc/nginx/conf.d/app.conf
 `
 	httpsWorks    = "curl -fsSk --resolve shop.test:443:127.0.0.1 https://shop.test/ | grep -qx shop"
-	appWorks      = "curl -fsS -H 'Host: app.test' http://127.0.0.1:8001/"
+	appWorks      = "curl -fsS -H 'Host: app.test' http://127.0.0.1:8011/"
 	startTLSWorks = "echo QUIT | timeout 5 openssl s_client -brief -starttls smtp -connect 127.0.0.1:25 2>&1 | grep -q ESTABLISHED"
 	imapsWorks    = "echo a LOGOUT | timeout 5 openssl s_client -quiet -connect 127.0.0.1:993 | grep -q '^a OK'"
 )
@@ -88,7 +88,7 @@ func answeringCrowds(t *testing.T) []regression {
 		units: []string{"rsyslog", "php8.2-fpm", "app", "idle.socket", "spy", "nginx", "apache2", "caddy", "lighttpd", "haproxy", "postfix@-", "dovecot",
 			"named", "unbound", "postgresql@15-main", "mariadb", "redis-server", "memcached", "fail2ban"},
 		bad: repack{name: "libssl3"}, want: allKept, works: httpsWorks + "\n" + appWorks + "\nfail2ban-client ping",
-		names: []string{"https://shop.test/", "http://app.test:8001/", "http://app.sock/", "tls://far.test", "https://127.0.0.1:8443/", "https://caddy.test:8444/",
+		names: []string{"https://shop.test/", "http://app.test:8011/", "http://app.sock/", "tls://far.test", "https://127.0.0.1:8443/", "https://caddy.test:8444/",
 			"http://127.0.0.1:8082/", "http://127.0.0.1:8083/", "smtp://127.0.0.1:25", "smtps://127.0.0.1:465", "imap://127.0.0.1:143", "imaps://127.0.0.1:993",
 			"pop3://127.0.0.1:110", "pop3s://127.0.0.1:995", "sieve://127.0.0.1:4190", "dns://127.0.0.1:53", "dns://127.0.0.1:5301",
 			"postgresql://127.0.0.1:5432", "mysql://10.0.2.15:3306", "redis://127.0.0.1:6379", "memcached://127.0.0.1:11211"},
@@ -101,8 +101,8 @@ mariadb -Ne 'select count(*) from performance_schema.host_cache' | grep -qx 0`,
 		name: "other-programs", setup: answerKey + script("answer-others"),
 		packages: []string{"dnsmasq", "exim4-daemon-light", "knot", "nsd", "pgbouncer", "systemd-resolved", "tomcat10", "uvicorn"},
 		units:    []string{"dnsmasq", "exim4", "knot", "nsd", "pgbouncer", "systemd-resolved", "tomcat10", "app"},
-		bad:      repack{name: "libgnutls30"}, want: allKept, works: "curl -fsSk http://127.0.0.1:8001/ https://127.0.0.1:8443/ >/dev/null",
+		bad:      repack{name: "libgnutls30"}, want: allKept, works: "curl -fsSk http://127.0.0.1:8011/ https://127.0.0.1:8443/ >/dev/null",
 		names: []string{"dns://127.0.0.1:5302", "dns://127.0.0.1:5303", "dns://127.0.0.1:5304", "smtp://127.0.0.1:25", "smtps://127.0.0.1:2465",
-			"postgresql://127.0.0.1:6432", "http://127.0.0.1:8001/", "dns://127.0.0.53:53", "http://127.0.0.1:8080/", "https://127.0.0.1:8443/"},
+			"postgresql://127.0.0.1:6432", "http://127.0.0.1:8011/", "dns://127.0.0.53:53", "http://127.0.0.1:8080/", "https://127.0.0.1:8443/"},
 	}}
 }

@@ -6,8 +6,8 @@ unit idle.service '[Service]' 'ExecStart=/usr/bin/gunicorn --chdir /srv app'
 echo '127.0.0.9 far.example' >>/etc/hosts
 cat >/etc/nginx/conf.d/others.conf <<'END'
 server { listen 443 ssl; server_name far.test; ssl_certificate /etc/lab.crt; ssl_certificate_key /etc/lab.key; location / { proxy_pass http://far.example:9000; } }
-server { listen 8001; server_name idle.test; location / { proxy_pass http://127.0.0.1:9001; } }
-server { listen 8001; server_name chain.test; location / { proxy_pass http://127.0.0.1:8084; } }
+server { listen 8011; server_name idle.test; location / { proxy_pass http://127.0.0.1:9001; } }
+server { listen 8011; server_name chain.test; location / { proxy_pass http://127.0.0.1:8084; } }
 END
 printf 'Listen 8080\nListen 8443\n' >/etc/apache2/ports.conf
 sed -i 's/:443>/:8443>/' /etc/apache2/sites-available/default-ssl.conf

@@ -9,6 +9,6 @@ async def application(scope, receive, send):
     await send({"type": "http.response.start", "status": 200})
     await send({"type": "http.response.body"})
 END
-printf '%s\n' '[Service]' User=www-data WorkingDirectory=/srv 'ExecStart=/usr/bin/python3 -m uvicorn --lifespan off --port 8001 app:application' \
+printf '%s\n' '[Service]' User=www-data WorkingDirectory=/srv 'ExecStart=/usr/bin/python3 -m uvicorn --lifespan off --port 8011 app:application' \
   '[Install]' WantedBy=multi-user.target >/etc/systemd/system/app.service
 sed -i 's|<Service name="Catalina">|&<Connector port="8443" SSLEnabled="true"><SSLHostConfig><Certificate certificateFile="/etc/lab.crt" certificateKeyFile="/etc/lab.key"/></SSLHostConfig></Connector>|' /etc/tomcat10/server.xml
