@@ -156,7 +156,7 @@ func (h *Host) describeUnits(ctx context.Context, names []string, fresh bool) (m
 			invocation, _ := os.Readlink(filepath.Join(h.Root, invocations, "invocation:"+name)) // old versions of systemd have none
 			switch u := h.survey.units[name]; {
 			case asked[name], systemd.OfUser(name), name == restart.Manager:
-			case fresh || invocation == "" || invocation != u.Invocation:
+			case fresh, invocation == "", invocation != u.Invocation, !u.Active: // one that was starting keeps its ID
 				unknown = append(unknown, name)
 			default:
 				known[name] = u
