@@ -48,12 +48,15 @@ func (u Update) withoutSuspects() bool {
 }
 
 // hasShortTrial reports whether the health checks of this trial have less than the usual time.
-func (u Update) hasShortTrial() bool { return u.narrowsDown() && !u.Search.Patient && !u.Search.Last }
+func (u Update) hasShortTrial() bool { return u.narrowsDown() && u.Search.mayShortenTrials() }
 
 // MayHurry reports whether a failing signal may end this trial before its time.
 func (u Update) MayHurry() bool {
-	return u.Search != nil && !u.withoutSuspects() && !u.Search.Patient && !u.Search.Last
+	return u.Search != nil && !u.withoutSuspects() && u.Search.mayShortenTrials()
 }
+
+// mayShortenTrials reports whether the host has not shown that it needs the full time, and another trial can follow.
+func (s Search) mayShortenTrials() bool { return !s.Patient && !s.Last }
 
 // trying begins the next trial of a search.
 func (u Update) trying(s Search, cause string) Update {
@@ -249,14 +252,14 @@ func (u Update) trialPassed(p *Plan, slow slowness, tests []Test) (Update, bool)
 
 // mayHaveLackedTime reports whether the search has rejected units in short trials only, and can still start again.
 func (s Search) mayHaveLackedTime(slow slowness) bool {
-	hadShortTrials := !s.Patient && s.Installations > 1
+	hadShortTrials := s.Installations > 1
 	if s.onlyUnrelated() { // unlike an undo of everything, this trial counts as an installation
-		hadShortTrials = !s.Patient && s.Installations > 2
+		hadShortTrials = s.Installations > 2
 	}
-	needsMore := hadShortTrials && slow.pastTrial
-	hurried := !s.Patient && s.Symptom.Code.OfSignal() && slow.warmedUp
+	hurried := s.Symptom.Code.OfSignal() && slow.warmedUp
+	wasCutShort := hurried || (hadShortTrials && slow.pastTrial)
 	retested := slices.ContainsFunc(s.Rejected, func(v Verdict) bool { return v.Retested })
-	return (needsMore || hurried) && !retested && !s.Last
+	return wasCutShort && !retested && s.mayShortenTrials()
 }
 
 // bringsKernel reports whether the combination on trial is to run Of.Kernel.

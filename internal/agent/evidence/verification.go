@@ -22,7 +22,7 @@ type Examination struct {
 	Starting bool
 	// SignalFails is set if Wrong has a signal that fails, and is not merely waiting for its service.
 	SignalFails bool
-	// Forgiven is set if the policy's checks or signals fail, and are not in Wrong because of Settings.Forgives.
+	// Forgiven is set if the policy's checks or signals fail, and are not in Wrong because of Settings.Forgives or Forgiving.
 	Forgiven bool
 	// UnhealthyBefore is set if the host failed in this way before the action.
 	UnhealthyBefore bool
