@@ -11,6 +11,7 @@ import (
 
 	"github.com/afloat-project/afloat/internal/agent"
 	"github.com/afloat-project/afloat/internal/agent/alone"
+	"github.com/afloat-project/afloat/internal/host/compare"
 	"github.com/afloat-project/afloat/internal/host/configtest"
 	"github.com/afloat-project/afloat/internal/host/unit"
 	"github.com/afloat-project/afloat/internal/model/packages"
@@ -28,6 +29,8 @@ type testedWeb struct {
 	killed        func() bool
 	unresolved    func() []string
 	misconfigured func() bool
+	// taken is who holds the service's port while it is down.
+	taken string
 }
 
 type testedChecks struct {
@@ -40,6 +43,8 @@ func (c testedChecks) Services(ctx context.Context, rules restart.Rules, since t
 	all[1].Unprivileged = c.w.unprivileged
 	return all, err
 }
+
+func (c testedChecks) Taken(compare.Snapshot, string) (string, error) { return c.w.taken, nil }
 
 func (c testedChecks) ExamineConfiguration(context.Context, string, string) (r configtest.Result) {
 	c.p.with(func() {
@@ -212,6 +217,25 @@ func TestAloneKeepsWhatAKilledServiceDoesNotUse(t *testing.T) {
 			l.publish(pkg("tool", "3"))
 			if l.ends(l.update, alone.Done, ""); l.installed["tool"] != "3" {
 				t.Errorf("after the next run, the host has %v", l.installed)
+			}
+		})
+	}
+}
+
+func TestAloneUndoesNothingForAPortThatAUserHasTaken(t *testing.T) {
+	t.Parallel()
+	for name, inWatch := range map[string]bool{"at the restart": false, "watching": true} {
+		t.Run(name, func(t *testing.T) {
+			l := newLoneHost(t, tool2, web2)
+			w, armed := withTestedWeb(l.packageHost), !inWatch
+			w.taken, w.killed = "user 1001 has taken its port tcp:8080", func() bool { return armed && l.installed["web"] != "1" }
+			if inWatch {
+				l.request.Watch = 5 * time.Second
+				l.onProgress = func(line string) { l.with(func() { armed = armed || strings.HasPrefix(line, "watching") }) }
+			}
+			run := l.ends(l.update, alone.Broken, "")
+			if l.isAtRest(); l.count("undo") > 0 || !strings.Contains(run.Error, w.taken) {
+				t.Errorf("after %v: %s", l.effects, run.Error)
 			}
 		})
 	}

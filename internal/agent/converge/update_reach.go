@@ -20,10 +20,24 @@ import (
 var basePackages = lazy.Regexp(`^((lib)?systemd|init-system-helpers|sysvinit|dbus|apparmor|selinux-policy|crypto-policies|` +
 	`libpam|pam$|libnss-|sssd|nscd|resolvconf|ca-certificates|tzdata|locales|glibc-)`)
 
+// Narrowed reports whether the fault rules out some updates as its cause.
+func (f Fault) Narrowed() bool { return len(f.Unrelated) > 0 || f.Taken != "" }
+
+// Describing adds to the description of a failure who holds the service's port.
+func (f Fault) Describing(failure string) string {
+	if f.Taken == "" {
+		return failure
+	}
+	return failure + " (" + f.Taken + ")"
+}
+
 // unrelated returns the units that cannot have caused a fault. It returns none unless the fault says which they are.
 func (p *Plan) unrelated(f Fault) Units {
-	if len(f.Unrelated) == 0 || f.Lasting {
+	switch {
+	case !f.Narrowed(), f.Lasting:
 		return nil
+	case f.Taken != "":
+		return p.all()
 	}
 	inReach := func(x packages.Package) bool {
 		usedByAll := packages.BringsKernel(x.Name) || networkPackages().MatchString(x.Name) || basePackages().MatchString(x.Name)

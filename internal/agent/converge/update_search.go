@@ -103,6 +103,8 @@ type Fault struct {
 	// Unrelated are the updated packages that the service does not use. It is empty if only root can take the service
 	// down, or if what it uses is unknown.
 	Unrelated []string `json:"unrelated,omitempty"`
+	// Taken says who else holds a port of the service. No update can be blamed then.
+	Taken string `json:"-"`
 	// Tests are the service's harmless tests that fail.
 	Tests []Test `json:"tests,omitempty"`
 	// Stopped are further services that are down.

@@ -114,6 +114,7 @@ func (u Update) abandon(code reason.Code, cause string) Update {
 
 // trialFailed goes on with the search after an installation or a health check has failed.
 func (u Update) trialFailed(p *Plan, code reason.Code, cause string, f Fault) Update {
+	cause = f.Describing(cause)
 	excused := u.Step == StepVerify && u.Broke == ""
 	harmed := (code == reason.PackageUnhealthy && !excused) || len(f.Scripts) > 0
 	switch {

@@ -153,12 +153,13 @@ func (l Look) newTrouble(symptom verdict.Symptom, found []verdict.Observation) c
 		t.Holds = l.mayHaveQuit(symptom.Unit)
 		t.Unverified = t.Holds
 	case symptom.Unit != "", symptom.Code.OfSignal():
-		t.Detail, t.Fault = alike[0].Text, l.FaultOf(symptom)
+		t.Fault = l.FaultOf(symptom)
+		t.Detail = t.Fault.Describing(alike[0].Text)
 		t.Fault.Service, t.Fault.Stopped = "", l.toRenew(symptom.Unit)
 	}
 	t.Fault.Symptom = symptom
 	t.Suspects = converge.Suspects(l.Sets, l.PlanOf, t.Fault)
-	if len(t.Suspects) == 0 && len(t.Fault.Unrelated) > 0 {
+	if len(t.Suspects) == 0 && t.Fault.Narrowed() {
 		return t.AsUnexplained()
 	}
 	return t

@@ -8,6 +8,8 @@ import (
 	"github.com/afloat-project/afloat/internal/agent/converge"
 	"github.com/afloat-project/afloat/internal/agent/evidence"
 	"github.com/afloat-project/afloat/internal/agent/update"
+	"github.com/afloat-project/afloat/internal/host/compare"
+	"github.com/afloat-project/afloat/internal/host/probe"
 	"github.com/afloat-project/afloat/internal/model/verdict"
 )
 
@@ -32,6 +34,31 @@ func (h *Executor) unrelatedTo(ctx context.Context, of converge.InstalledSet, sy
 		services = append(services, o.Unit)
 	}
 	return h.hands.Packages.Unrelated(ctx, []converge.InstalledSet{of}, slices.Compact(slices.Sorted(slices.Values(services)))...)
+}
+
+// PortChecks are Checks that can tell who holds a service's port.
+type PortChecks interface {
+	Taken(before compare.Snapshot, service string) (string, error)
+}
+
+var _ PortChecks = (*probe.Host)(nil)
+
+// takenPort returns converge.Fault.Taken. It may run beside Step, given a copy of the journal.
+func (h *Executor) takenPort(j *converge.Journal, symptom verdict.Symptom) string {
+	checks, able := h.hands.checks.(PortChecks)
+	c, _ := h.comparisonFor(j.OrderedAction) // compareWith reports a damaged file
+	if !able || c == nil || !mayLackPort(symptom) {
+		return ""
+	}
+	taken, err := checks.Taken(c.Snapshot, symptom.Unit)
+	if err != nil {
+		h.log.Warn("cannot find out who holds the ports of a service", "unit", symptom.Unit, "err", err)
+	}
+	return taken
+}
+
+func mayLackPort(s verdict.Symptom) bool {
+	return s.Code == verdict.UnitFailed || s.Code == verdict.UnitCrashes || s.Code == verdict.ListenerLost
 }
 
 // unexplainedOf returns the symptoms that the checks of the last action ignore.

@@ -361,7 +361,8 @@ func (h *Executor) stepFault(ctx context.Context, j *converge.Journal, x *conver
 	broken := p.ServiceFault(ctx, u.Of, down.Service)
 	broken.Code, broken.Output, broken.Owners = reason.PackageUnhealthy, f.Output, append(broken.Owners, f.Owners...)
 	broken.Symptom, broken.Scripts, broken.Restored = down.Observation().Symptom, f.Scripts, f.Restored
-	broken.Tests, broken.Disturbed = h.failedTests(ctx, j, broken.Symptom, true), len(downs.Within(scope.Running)) > 0
+	broken.Tests, broken.Taken = h.failedTests(ctx, j, broken.Symptom, true), h.takenPort(j, broken.Symptom)
+	broken.Disturbed = len(downs.Within(scope.Running)) > 0 || broken.Taken != ""
 	return h.withUnloaded(ctx, j, broken), fmt.Errorf("%s%w: %w", converge.Unhealthy, down, err)
 }
 
@@ -480,7 +481,7 @@ func (h *Executor) probeFault(ctx context.Context, r evidence.Result) (f converg
 	}
 	f.Symptom, f.After, f.Disturbed, f.KnockedOver = r.Symptom, r.After, r.Disturbed, u.downs.KnockedOver()
 	if p != nil {
-		f.Unrelated = h.unrelatedTo(ctx, of, r.Symptom)
+		f.Unrelated, f.Taken = h.unrelatedTo(ctx, of, r.Symptom), h.takenPort(&h.Journal.State, r.Symptom)
 		f.Tests = h.failedTests(ctx, &h.Journal.State, r.Symptom, f.Service != "")
 	}
 	if r.Symptom.Code == verdict.NetworkLost && p != nil {

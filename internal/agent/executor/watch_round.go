@@ -30,7 +30,7 @@ func (h *Executor) watchRound(ctx context.Context, j *converge.Journal, sets []c
 			f = p.ServiceFault(ctx, sets[len(sets)-1], symptom.Unit)
 		}
 		if isOfService(symptom) || !symptom.Code.OfSignal() {
-			f.Unrelated = p.Unrelated(ctx, sets, symptom.Unit)
+			f.Unrelated, f.Taken = p.Unrelated(ctx, sets, symptom.Unit), h.takenPort(j, symptom)
 		}
 		return f
 	}

@@ -1,11 +1,9 @@
 package compare
 
 import (
-	"bufio"
 	"context"
 	"errors"
 	"fmt"
-	"io/fs"
 	"maps"
 	"path/filepath"
 	"slices"
@@ -68,10 +66,7 @@ func (s sockets) replaces(now, before string, isNew bool) bool {
 	return within(max(s.low, defaultLow), s.high)
 }
 
-const (
-	tcpListen, udpUnconnected = "0A", "07"
-	dhcpClient, dhcp6Client   = 68, 546
-)
+const dhcpClient, dhcp6Client = 68, 546
 
 func (h *Host) sockets() (sockets, error) {
 	s := sockets{byInode: map[string]socket{}, bound: map[string]Bound{}, low: 32768, high: 60999}
@@ -79,27 +74,22 @@ func (h *Host) sockets() (sockets, error) {
 		_, _ = fmt.Sscan(string(text), &s.low, &s.high) // the defaults stay
 	}
 	var errs []error
-	for _, table := range []string{"tcp", "tcp6", "udp", "udp6"} {
-		errs = append(errs, h.eachRow(table, func(row []string) bool { return s.addInternet(table[:3], row) }))
+	for _, protocol := range []string{"tcp", "udp"} {
+		errs = append(errs, procnet.Each(h.Root, protocol, func(row procnet.Socket) bool { return s.addInternet(protocol, row) }))
 	}
 	s.lacksUnix = s.addUnix() != nil // the kernel may be unable to load unix_diag
 	return s, errors.Join(errs...)
 }
 
-// addInternet takes a row of /proc/net/tcp or udp, and reports whether more listeners can follow.
-func (s sockets) addInternet(protocol string, row []string) (more bool) {
-	if len(row) < 10 {
-		return true
-	}
-	at, ok := procnet.Endpoint(row[1])
+// addInternet takes a socket, and reports whether more listeners can follow.
+func (s sockets) addInternet(protocol string, row procnet.Socket) (more bool) {
+	at := row.Local
 	switch {
-	case protocol == "tcp" && row[3] != tcpListen: // the kernel lists the listeners first, and a busy host has a million connections
+	case protocol == "tcp" && row.State != procnet.Listening:
 		return false
-	case !ok:
-		return true
 	case protocol == "udp":
 		client := at.Port() == dhcpClient || at.Port() == dhcp6Client || at.Port() >= s.low && at.Port() <= s.high
-		if client || row[3] != udpUnconnected {
+		if client || row.State != procnet.Unconnected {
 			return true
 		}
 	}
@@ -109,25 +99,8 @@ func (s sockets) addInternet(protocol string, row []string) (more bool) {
 	} else if !at.Addr().IsUnspecified() {
 		open.address = at.Addr().String()
 	}
-	s.byInode[row[9]], s.bound[row[9]] = open, Bound{Socket: software.Socket{Network: protocol, Address: at}}
+	s.byInode[row.Inode], s.bound[row.Inode] = open, Bound{Socket: software.Socket{Network: protocol, Address: at}}
 	return true
-}
-
-// eachRow visits the rows of a table in /proc/net until visit returns false.
-func (h *Host) eachRow(table string, visit func(row []string) bool) error {
-	f, err := safefile.Open(filepath.Join(h.Root, "proc/net", table))
-	if errors.Is(err, fs.ErrNotExist) { // no IPv6
-		return nil
-	} else if err != nil {
-		return fmt.Errorf("list listening sockets: %w", err)
-	}
-	defer func() { _ = f.Close() }()
-	lines := bufio.NewScanner(f)
-	lines.Scan() // the heading
-	for more := true; more && lines.Scan(); {
-		more = visit(strings.Fields(lines.Text()))
-	}
-	return lines.Err()
 }
 
 // maxDescriptors bounds the search in a process. Listeners are opened early, so they have low numbers.

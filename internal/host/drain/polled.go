@@ -12,6 +12,7 @@ import (
 
 	"github.com/afloat-project/afloat/internal/base/humanize"
 	"github.com/afloat-project/afloat/internal/host/drain/healthurl"
+	"github.com/afloat-project/afloat/internal/host/procnet"
 )
 
 // The driver for load balancers that poll the health URL.
@@ -115,9 +116,9 @@ func (r *Rotation) awaitPollers(ctx context.Context, c Config, j *journal) error
 
 // connections returns the client of each connection to the service on which it may still get data.
 func (h *HealthURL) connections() (clients []netip.Addr, err error) {
-	err = eachTCP(func(s tcpSocket) {
-		if slices.Contains([]string{established, finWait1, closeWait, lastAck}, s.state) && slices.Contains(h.Ports, s.local.Port()) {
-			clients = append(clients, s.remote.Addr())
+	err = eachTCP(func(s procnet.Socket) {
+		if slices.Contains([]procnet.State{procnet.Established, procnet.FinWait1, procnet.CloseWait, procnet.LastAck}, s.State) && slices.Contains(h.Ports, s.Local.Port()) {
+			clients = append(clients, s.Remote.Addr())
 		}
 	})
 	return clients, err

@@ -1,10 +1,6 @@
 package drain
 
 import (
-	"bufio"
-	"errors"
-	"fmt"
-	"io/fs"
 	"net/netip"
 	"os"
 	"path/filepath"
@@ -127,44 +123,15 @@ func readProcess(pid int) (process, bool) {
 
 // connections counts the established TCP connections from an address to a service of this host.
 func connections(from netip.Addr, to netip.AddrPort) (n int, err error) {
-	err = eachTCP(func(s tcpSocket) {
-		if s.state == established && s.local == to && s.remote.Addr() == from {
+	err = eachTCP(func(s procnet.Socket) {
+		if s.State == procnet.Established && s.Local == to && s.Remote.Addr() == from {
 			n++
 		}
 	})
 	return n, err
 }
 
-// TCP states, as /proc/net/tcp writes them.
-const established, finWait1, closeWait, lastAck, listening = "01", "04", "08", "09", "0A"
-
-// tcpSocket is a row of /proc/net/tcp.
-type tcpSocket struct {
-	state, inode  string
-	local, remote netip.AddrPort
-}
-
 // eachTCP visits this host's TCP sockets.
-func eachTCP(visit func(tcpSocket)) error {
-	for _, table := range []string{"/proc/net/tcp", "/proc/net/tcp6"} {
-		f, err := safefile.Open(table)
-		if errors.Is(err, fs.ErrNotExist) { // a kernel without IPv6
-			continue
-		}
-		if err != nil {
-			return fmt.Errorf("list this host's connections: %w", err)
-		}
-		lines := bufio.NewScanner(f)
-		for lines.Scan() {
-			if c := strings.Fields(lines.Text()); len(c) > 9 {
-				local, _ := procnet.Endpoint(c[1]) // what cannot be read gives the zero address, which matches nothing
-				remote, _ := procnet.Endpoint(c[2])
-				visit(tcpSocket{state: c[3], inode: c[9], local: local, remote: remote})
-			}
-		}
-		if err := errors.Join(lines.Err(), f.Close()); err != nil {
-			return fmt.Errorf("list this host's connections: %w", err)
-		}
-	}
-	return nil
+func eachTCP(visit func(procnet.Socket)) error {
+	return procnet.Each("/", "tcp", func(s procnet.Socket) bool { visit(s); return true })
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/afloat-project/afloat/internal/base/hook"
 	"github.com/afloat-project/afloat/internal/base/lazy"
 	"github.com/afloat-project/afloat/internal/base/safefile"
+	"github.com/afloat-project/afloat/internal/host/procnet"
 	"github.com/afloat-project/afloat/internal/host/unit"
 	"github.com/afloat-project/afloat/internal/model/wire"
 )
@@ -114,9 +115,9 @@ func appendUnit(units []string, word string) []string {
 // listeningPorts returns the TCP ports on which the processes of the stopped units listen now.
 func listeningPorts(stop wire.DrainStop) (ports []string) {
 	bySocket := map[string]uint16{}
-	err := eachTCP(func(s tcpSocket) {
-		if s.state == listening {
-			bySocket["socket:["+s.inode+"]"] = s.local.Port()
+	err := eachTCP(func(s procnet.Socket) {
+		if s.State == procnet.Listening {
+			bySocket["socket:["+s.Inode+"]"] = s.Local.Port()
 		}
 	})
 	if err != nil {

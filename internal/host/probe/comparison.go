@@ -28,6 +28,11 @@ func (h *Host) Missing(ctx context.Context, config string, before compare.Snapsh
 	return h.compared().Missing(ctx, slices.DeleteFunc(slices.Clone(before), func(e compare.Entry) bool { return e.Matches(harmless) }))
 }
 
+// Taken describes a port of a service that an ordinary user holds now, or returns "".
+func (h *Host) Taken(before compare.Snapshot, service string) (string, error) {
+	return h.compared().Taken(before, service)
+}
+
 // TestConfigurations returns the units whose configuration on disk fails its test.
 func (h *Host) TestConfigurations(ctx context.Context, config string, units []string) ([]configtest.Failure, error) {
 	if h.Bare || len(units) == 0 {

@@ -1,14 +1,9 @@
 package wayin
 
 import (
-	"bufio"
-	"errors"
-	"fmt"
-	"io/fs"
 	"net/netip"
 	"os"
 	"path/filepath"
-	"strings"
 
 	"github.com/afloat-project/afloat/internal/base/safefile"
 	"github.com/afloat-project/afloat/internal/host/procnet"
@@ -36,34 +31,14 @@ func (l listener) mayAccept(to netip.AddrPort) bool {
 }
 
 // listeners returns those of the host's network namespace.
-func (c Checker) listeners() ([]listener, error) {
-	v4, err := c.listenersIn("tcp")
-	v6, err6 := c.listenersIn("tcp6")
-	if errors.Is(err6, fs.ErrNotExist) { // no IPv6
-		err6 = nil
-	}
-	return append(v4, v6...), errors.Join(err, err6)
-}
-
-func (c Checker) listenersIn(table string) (all []listener, err error) {
-	f, err := safefile.Open(c.path("proc/net/" + table))
-	if err != nil {
-		return nil, fmt.Errorf("list listening sockets: %w", err)
-	}
-	defer f.Close()
-	const listening = "0A"
-	lines := bufio.NewScanner(f)
-	lines.Scan() // the heading
-	for lines.Scan() {
-		row := strings.Fields(lines.Text())
-		if len(row) < 10 || row[3] != listening { // the kernel lists the listeners first
-			break
+func (c Checker) listeners() (all []listener, err error) {
+	err = procnet.Each(c.Root, "tcp", func(s procnet.Socket) bool {
+		if s.State == procnet.Listening {
+			all = append(all, listener{s.Local, "socket:[" + s.Inode + "]"})
 		}
-		if at, ok := procnet.Endpoint(row[1]); ok {
-			all = append(all, listener{at, "socket:[" + row[9] + "]"})
-		}
-	}
-	return all, lines.Err()
+		return s.State == procnet.Listening
+	})
+	return all, err
 }
 
 // maxDescriptors bounds the search in a process.
