@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"runtime"
 	"testing"
 
 	"github.com/afloat-project/afloat/internal/cli"
@@ -65,7 +66,10 @@ func runWithCLI(m *testing.M) error {
 	err = errors.Join(os.Setenv("PATH", workers.Dir+":"+dir+":"+os.Getenv("PATH")), os.Setenv(clitest.EnvSocket, workers.Socket()))
 	if err == nil {
 		runProgram = runWith(workers)
+		// Each test's server leaves little behind. Without a floor, the heap shrinks and grows all the time.
+		floor := make([]byte, 64<<20)
 		m.Run()
+		runtime.KeepAlive(floor)
 	}
 	return errors.Join(err, workers.Close(), os.RemoveAll(dir))
 }

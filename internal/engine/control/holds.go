@@ -135,6 +135,9 @@ func (t *turn) hostsSilent(r *rollout.Rollout, _ gate.Finding) string {
 			silent = append(silent, id)
 		}
 	}
+	if len(silent) == 0 { // the usual case needs no text
+		return ""
+	}
 	return t.tooMany(r, silent, "went offline for more than "+humanize.Duration(r.Policy.Timeouts.Silent))
 }
 
@@ -168,7 +171,7 @@ func (t *turn) hostsBlind(r *rollout.Rollout, _ gate.Finding) string {
 // hostsStuck: hosts take too long on their way. Under another hold they may wait
 // for a permit, and get one first.
 func (t *turn) hostsStuck(r *rollout.Rollout, _ gate.Finding) string {
-	if r.Hold.Rule != "" && r.Hold.Rule != gate.RuleStuck {
+	if heldOtherwise := r.Hold.Rule != "" && r.Hold.Rule != gate.RuleStuck; heldOtherwise || len(t.attention(r).Stuck) == 0 {
 		return ""
 	}
 	limits := r.Policy.Timeouts

@@ -6,6 +6,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"sync"
 
 	"github.com/afloat-project/afloat/internal/base/syntax"
 	"github.com/afloat-project/afloat/internal/model/packages"
@@ -83,9 +84,12 @@ func takeFrom() (keys []string) {
 	return keys
 }
 
+// targetNames returns the names of those keys, which callers must not change.
+var targetNames = sync.OnceValue(func() []string { return names(targetKeys()) })
+
 // UnmarshalNode implements syntax.Unmarshaler.
 func (r *rawTarget) UnmarshalNode(n *syntax.Node) error {
-	known := names(targetKeys())
+	known := targetNames()
 	for _, f := range n.Fields {
 		if !slices.Contains(known, f.Key) {
 			return f.Unknown(slices.Sorted(slices.Values(known)))
@@ -98,7 +102,7 @@ func (r rawTarget) read() (t Target, err error) {
 	if r == nil {
 		return t, errors.New("target is missing")
 	}
-	known := names(targetKeys())
+	known := targetNames()
 	for _, key := range slices.Sorted(maps.Keys(r)) { // the decoder of stored policies takes any key
 		if !slices.Contains(known, key) {
 			return t, r[key].errorf("unknown field %q", key)

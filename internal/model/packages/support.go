@@ -1,8 +1,8 @@
 package packages
 
 import (
-	"cmp"
 	"strings"
+	"sync"
 	"time"
 )
 
@@ -31,15 +31,27 @@ func SupportEnd(os, release string, in *Installed) time.Time {
 	if os == "rocky" || os == "almalinux" {
 		os = "rhel"
 	}
-	known := lifetimes[os+" "+release]
+	known := supportEnds()[[2]string{os, release}]
 	switch {
-	case in == nil:
-		return DayEnd(known.standard)
-	case in.Extended:
-		return DayEnd(known.extended)
+	case in != nil && in.Extended:
+		return known.extended
+	case in != nil && in.SupportEnd != "":
+		return DayEnd(in.SupportEnd)
 	}
-	return DayEnd(cmp.Or(in.SupportEnd, known.standard))
+	return known.standard
 }
+
+type supportEnd struct{ standard, extended time.Time }
+
+// supportEnds has the lifetimes by system and release. The server asks for each host every few seconds.
+var supportEnds = sync.OnceValue(func() map[[2]string]supportEnd {
+	all := map[[2]string]supportEnd{}
+	for name, days := range lifetimes {
+		os, release, _ := strings.Cut(name, " ")
+		all[[2]string{os, release}] = supportEnd{DayEnd(days.standard), DayEnd(days.extended)}
+	}
+	return all
+})
 
 // DayEnd returns the end of a day such as 2028-06-30, or the zero time for any other text.
 func DayEnd(day string) time.Time {

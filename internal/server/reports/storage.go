@@ -9,6 +9,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"sync"
 	"time"
 
 	"github.com/afloat-project/afloat/internal/base/humanize"
@@ -33,9 +34,17 @@ func (s *Service) write(ctx context.Context, name store.UpdateFile, data []byte)
 	return s.files.SaveUpdateFile(ctx, name, compress(data, gzip.BestSpeed))
 }
 
+// compressors has idle writers by level. Each takes a megabyte, which is more than most files have.
+var compressors = map[int]*sync.Pool{gzip.BestSpeed: {}, gzip.DefaultCompression: {}}
+
 func compress(data []byte, level int) []byte {
 	var file bytes.Buffer
-	w, _ := gzip.NewWriterLevel(&file, level) // the level is valid, and a buffer takes every write
+	w, idle := compressors[level].Get().(*gzip.Writer)
+	if !idle {
+		w, _ = gzip.NewWriterLevel(nil, level) // the level is valid, and a buffer takes every write
+	}
+	defer compressors[level].Put(w)
+	w.Reset(&file)
 	_, _ = w.Write(data)
 	_ = w.Close()
 	return file.Bytes()
