@@ -26,7 +26,7 @@ func main() {
 // run returns only after a failure.
 func run(args []string) error {
 	if len(args) < 2 {
-		return errors.New("usage: background NICENESS COMMAND...")
+		return errors.New("usage: background NICENESS COMMAND [ARGUMENT]")
 	}
 	niceness, err := strconv.ParseInt(args[0], 10, 32)
 	if err != nil {

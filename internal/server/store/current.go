@@ -55,6 +55,11 @@ func (b currentBucket) newest(ctx context.Context) (uint64, error) {
 	}
 }
 
+func (b currentBucket) isEmpty(ctx context.Context) bool {
+	revision, err := b.newest(ctx)
+	return err == nil && revision == 0
+}
+
 type currentWatcher struct {
 	source  jetstream.KeyWatcher
 	updates chan jetstream.KeyValueEntry

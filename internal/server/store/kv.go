@@ -150,6 +150,10 @@ func eachValue(ctx context.Context, kv jetstream.KeyValue, quiet time.Duration, 
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	late := time.AfterFunc(quiet, func() { cancel(errStalled) })
+	if b, ok := kv.(currentBucket); ok && b.isEmpty(ctx) { // a watch costs the store much more
+		late.Stop()
+		return nil
+	}
 	w, err := kv.WatchAll(ctx)
 	if late.Stop(); err == nil {
 		err = errors.Join(drain(ctx, w, quiet, each), w.Stop())
