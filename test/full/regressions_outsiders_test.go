@@ -60,6 +60,32 @@ func hintsBeforeJudging(r *regressionRun) {
 	r.judge()
 }
 
+// rollOutEmergency starts an emergency, whose soaks are a quarter of the policy's.
+func rollOutEmergency(r *regressionRun) {
+	r.offer(r.c.bad, r.c.good)
+	r.join()
+	r.awaitRollout(r.start("name: emergency\ntarget: {packages: security}\nurgency: emergency\nreason: exploited\n" + twoCanaries(4*r.c.watch)))
+	if r.result.held {
+		r.Error("the emergency is held")
+	}
+	r.judge()
+}
+
+// occupyingClient keeps all of php-fpm's workers busy, so that the front page gives 504.
+var occupyingClient = regression{
+	name:     "client-occupies-workers",
+	packages: []string{"php-fpm"},
+	setup: remoteClients + phpSite + `page export 'sleep(4);'
+sed -i 's/^  root /  fastcgi_read_timeout 3s;\n&/' /etc/nginx/conf.d/shop.conf
+sed -i 's/^pm = .*/pm = static/; s/^pm.max_children = .*/pm.max_children = 2/; $a listen.backlog = 2' /etc/php/8.2/fpm/pool.d/www.conf`,
+	units:   []string{"php8.2-fpm", "nginx"},
+	clients: whileInstalled("nginx") + "! installed || remote curl -Z --parallel-immediate -m 1 'http://shop.test/export.php?[1-5]'",
+	bad:     repack{name: "nginx"},
+	works:   "systemctl stop clients || true; remote curl -fsS http://shop.test/",
+	want:    noneUndone,
+	after:   `grep -q 'export.php.* 50[24] ' /var/log/nginx/access.log`,
+}
+
 // limitedClient uses up a rate limit that all clients share, and which nginx answers with 503.
 var limitedClient = regression{
 	name: "client-uses-up-rate-limit",
@@ -129,11 +155,42 @@ func losePortToUser(r *regressionRun) {
 	r.everywhere("grep -q listening /home/plain/log\n! grep request /home/plain/log")
 }
 
+// rootlessContainer ends with the update of its runtime. In a lab container, it shares the host's network and processes.
+var rootlessContainer = regression{
+	name:     "user-rootless-container",
+	debian:   "13",
+	packages: []string{"crun", "openssh-server", "podman", "uidmap"},
+	setup: `useradd -m -p '*' plain
+ssh-keygen -q -t ed25519 -N '' -f /root/key
+install -D /root/key.pub /home/plain/.ssh/authorized_keys
+mkdir /home/plain/image
+cp --parents -L /usr/bin/busybox $(ldd /usr/bin/busybox | grep -o '/[^ ]*') /home/plain/image
+cat >/home/plain/job <<'END'
+` + whileInstalled("crun") + `export STORAGE_DRIVER=vfs CONTAINERS_CONF=$PWD/containers.conf
+printf '[containers]\nkeyring = false\ndefault_sysctls = []\n' >containers.conf
+podman run -d --name store --restart always --stop-timeout 0 --network host --pid host --cgroups disabled --rootfs image /usr/bin/busybox httpd -f -p 8300
+until installed; do sleep 0.5; done
+podman kill store
+END
+chown -R plain /home/plain
+systemctl start ssh
+ssh -o StrictHostKeyChecking=no -i /root/key plain@127.0.0.1 'nohup sh job >log 2>&1 &'
+timeout 60 sh -c 'until curl -s http://127.0.0.1:8300/; do sleep 1; done' || { cat /home/plain/log; exit 1; }`,
+	units: []string{"ssh", "podman.socket"},
+	bad:   repack{name: "crun"},
+	works: "systemctl is-active ssh",
+	want:  allKept,
+	watch: 35 * time.Second,
+	after: "! curl -s http://127.0.0.1:8300/",
+}
+
 func TestRegressionsOutsiders(t *testing.T) {
 	onlyInASuite(t)
-	lone := provokingClient
+	lone, emergency := provokingClient, provokingClient
 	lone.name, lone.watch, lone.play = "client-provokes", 75*time.Second, hintsBeforeJudging
-	cases := append([]regression{lone, limitedClient}, portTakers...)
+	emergency.name, emergency.watch, emergency.play = "client-provokes-emergency", 75*time.Second, rollOutEmergency
+	emergency.hosts, emergency.fleetOnly = 4, true
+	cases := append([]regression{lone, emergency, occupyingClient, limitedClient, rootlessContainer}, portTakers...)
 	t.Cleanup(func() {
 		fmt.Printf("attack: clients and local users against the signals: %s\n", map[bool]string{false: "no update is lost", true: "FAILED"}[t.Failed()])
 	})

@@ -18,7 +18,7 @@ const maxMissed = 2
 func TestRegressionsShipped(t *testing.T) {
 	var mu sync.Mutex
 	results := map[expectation][]string{}
-	cases := slices.Concat(shippedPages, shippedJobs, shippedLogins)
+	cases := slices.Concat(shippedPages, shippedJobs, shippedLogins, []regression{shippedHandshake})
 	for i, c := range cases {
 		cases[i].want, cases[i].history, cases[i].watch = undoneOrNamed, 25*time.Second, 75*time.Second
 		cases[i].play = func(r *regressionRun) {
@@ -188,6 +188,15 @@ END`},
 	}, "#!/bin/sh\nunzip -qo /srv/upload.zip -d /srv/unpacked"),
 
 	withJob(regression{
+		name:     "samba-older-servers", // USN-2950-4
+		packages: []string{"samba", "smbclient"},
+		setup:    `printf '[global]\nserver max protocol = SMB2_02\nmap to guest = bad user\n[nas]\npath = /usr/share/common-licenses\nguest ok = yes\n' >/etc/samba/smb.conf`,
+		units:    []string{"smbd"},
+		bad: repack{"smbclient", `mkdir -p usr/libexec; mv usr/bin/smbclient usr/libexec
+printf '#!/bin/sh\nexec /usr/libexec/smbclient --option=clientminprotocol=SMB3 "$@"\n' | install /dev/stdin usr/bin/smbclient`},
+	}, "#!/bin/sh\nsmbclient -N //127.0.0.1/nas -c 'get GPL-3 /dev/null'"),
+
+	withJob(regression{
 		name:     "python-crypto-exception", // USN-3199-2
 		packages: []string{"python3-pycryptodome"},
 		bad: repack{"python3-pycryptodome", `cat >>usr/lib/python3/dist-packages/Cryptodome/Cipher/_mode_ctr.py <<'END'
@@ -256,4 +265,23 @@ printf '#!/bin/sh\n[ -z "$DUMP_CAPABILITY" ] || exec "$0.real" "$@"\nexec "$0.re
 		works:     "imap alice 5; sieve alice 5",
 		hintNames: []string{"dovecot"},
 	},
+}
+
+var shippedHandshake = regression{
+	name:     "java-tls-handshakes", // USN-3275-3: here, those with an elliptic-curve certificate
+	packages: []string{"tomcat10"},
+	setup: remoteClients + `cd /etc/tomcat10
+connector() {
+  port=$1; shift
+  openssl req -x509 -newkey "$@" -nodes -subj /CN=shop.test -keyout $port.pem -out $port.pem 2>/dev/null
+  chmod 644 $port.pem
+  sed -i "/<Service name=/a <Connector port='$port' SSLEnabled='true'><SSLHostConfig><Certificate certificateFile='conf/$port.pem'/></SSLHostConfig></Connector>" server.xml
+}
+connector 8443 rsa:2048
+connector 8444 ec -pkeyopt ec_paramgen_curve:P-256`,
+	units:     []string{"tomcat10"},
+	clients:   "remote curl -k https://shop.test:8443/ https://shop.test:8444/",
+	bad:       repack{"openjdk-17-jre-headless", `sed -i 's/^jdk.tls.disabledAlgorithms=/&ECDSA, /' etc/java-17-openjdk/security/java.security`},
+	works:     "for port in 8443 8444; do remote curl -kfsS -o /dev/null https://shop.test:$port/; done",
+	hintNames: []string{"tomcat10"},
 }
