@@ -8,6 +8,7 @@ import (
 
 	"github.com/afloat-project/afloat/internal/model/bundle"
 	"github.com/afloat-project/afloat/internal/model/kernel"
+	"github.com/afloat-project/afloat/internal/model/trail"
 	"github.com/afloat-project/afloat/internal/model/verdict"
 	"github.com/afloat-project/afloat/internal/model/wire"
 )
@@ -82,7 +83,7 @@ type Record struct {
 	Stays    bool `json:"stays,omitempty"`
 	// For is what a live patch is removed for: the one that cannot replace it.
 	For     bundle.Digest `json:"for,omitempty"`
-	Trail   Trail         `json:"trail,omitzero"` // intent
+	Trail   trail.Trail   `json:"trail,omitzero"` // intent
 	Desired *wire.Desired `json:"desired,omitempty"`
 	Proof   *wire.Signed  `json:"proof,omitempty"` // desired: as it was signed, if its epoch is new
 	Crash   *wire.Crash   `json:"crash,omitempty"`
@@ -126,8 +127,8 @@ type LoadedPatch struct {
 	Fault   string        `json:"fault,omitempty"`
 	Faulted time.Duration `json:"faulted_ns,omitempty"` // CLOCK_BOOTTIME
 	// Detached: the kernel may let its module go when it is off.
-	Detached bool  `json:"detached,omitempty"`
-	Trail    Trail `json:"trail,omitzero"`
+	Detached bool        `json:"detached,omitempty"`
+	Trail    trail.Trail `json:"trail,omitzero"`
 }
 
 // Kept is the live patch the host had when the last boot ended.
@@ -167,7 +168,7 @@ type Intent struct {
 	Digest  bundle.Digest `json:"digest"`
 	Module  string        `json:"module"`
 	Started time.Duration `json:"started_ns"`
-	Trail   Trail         `json:"trail,omitzero"`
+	Trail   trail.Trail   `json:"trail,omitzero"`
 	// Detached is that of the manifest.
 	Detached bool `json:"detached,omitempty"`
 }

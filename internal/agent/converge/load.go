@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/afloat-project/afloat/internal/model/bundle"
+	"github.com/afloat-project/afloat/internal/model/trail"
 	"github.com/afloat-project/afloat/internal/model/vendors"
 	"github.com/afloat-project/afloat/internal/model/wire"
 )
@@ -26,7 +27,7 @@ func (t *turn) load() bool {
 	m := t.o.Bundles[t.target].Manifest
 	r := t.record(RecordIntent)
 	r.Order, r.Digest, r.Module = t.order, t.target, t.module
-	r.Permit, r.Trail, r.Detached, r.Beyond = t.permitToUse(), TrailOf(m), m.Detached, t.beyond()
+	r.Permit, r.Trail, r.Detached, r.Beyond = t.permitToUse(), trail.Of(m), m.Detached, t.beyond()
 	return t.do(Action{Kind: Load, Phase: wire.PhaseApplying, Digest: t.target, Module: t.module, Record: r, Reason: "loading " + m.Name})
 }
 

@@ -10,6 +10,7 @@ import (
 	"github.com/afloat-project/afloat/internal/model/bundle"
 	"github.com/afloat-project/afloat/internal/model/fleet"
 	"github.com/afloat-project/afloat/internal/model/kernel"
+	"github.com/afloat-project/afloat/internal/model/trail"
 	"github.com/afloat-project/afloat/internal/model/wire"
 )
 
@@ -54,7 +55,7 @@ func running() situation {
 // succeeding is running, and told to run digest 2, which has digest 1's state in a lower version.
 func succeeding() situation {
 	s := running()
-	s.j.Loaded[0].Trail = Trail{States: []bundle.State{{ID: 1, Version: 2}}}
+	s.j.Loaded[0].Trail = trail.Trail{States: []bundle.State{{ID: 1, Version: 2}}}
 	s.j.Desired.Generation, s.j.Desired.Live = 8, digestOf(2)
 	s.o.Bundles[digestOf(2)] = Bundle{Manifest: &bundle.Manifest{
 		Kind: bundle.KindLive, Name: "p2", Module: "m2", Kernel: modelKernel, Replace: true, States: []bundle.State{{ID: 1, Version: 1}},
@@ -228,7 +229,7 @@ func TestNext(t *testing.T) {
 			s.j.UnpatchedInterval = &UnpatchedInterval{Order: Order{Generation: 7}, Digest: digestOf(2)}
 		}, Wait, wire.PhaseWaiting, "the server's permission"},
 		{"another of the same name", succeeding, func(s *situation) {
-			s.j.Loaded[0].Trail = Trail{}
+			s.j.Loaded[0].Trail = trail.Trail{}
 			s.o.Bundles[digestOf(2)].Manifest.Module = "m1"
 		}, Load, wire.PhaseApplying, "loading p2"},
 		{"disabled, in transition", running, func(s *situation) {

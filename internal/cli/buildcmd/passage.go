@@ -3,10 +3,10 @@ package buildcmd
 import (
 	"fmt"
 
-	"github.com/afloat-project/afloat/internal/agent/converge"
 	"github.com/afloat-project/afloat/internal/base/input"
 	"github.com/afloat-project/afloat/internal/cli/cmdutil"
 	"github.com/afloat-project/afloat/internal/model/bundle"
+	"github.com/afloat-project/afloat/internal/model/trail"
 )
 
 // passage is how a host gets from another bundle to the one inspected, and back.
@@ -35,7 +35,7 @@ func readPassage(path string, m *bundle.Manifest) (*passage, error) {
 	}
 	return &passage{
 		Name: from.Manifest.Name, Digest: bundle.DigestOf(file),
-		There: converge.TrailOf(&from.Manifest).Hinders(m), Back: converge.TrailOf(m).Hinders(&from.Manifest),
+		There: trail.Of(&from.Manifest).Hinders(m), Back: trail.Of(m).Hinders(&from.Manifest),
 	}, nil
 }
 
