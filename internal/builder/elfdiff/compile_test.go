@@ -2,13 +2,19 @@ package elfdiff
 
 import (
 	"bytes"
+	"cmp"
+	"crypto/sha256"
+	"encoding/hex"
+	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"slices"
-	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
+
+	"github.com/afloat-project/afloat/internal/base/safefile"
 )
 
 // kernelFlags are the ones of the kernel's that shape the objects.
@@ -26,9 +32,34 @@ func compile(t testing.TB, source string) []byte {
 
 func compileWith(t testing.TB, compiler, source string, flags ...string) []byte {
 	t.Helper()
+	count, _ := calls.LoadOrStore(t, new(atomic.Int64))
+	return objectOf(t, fmt.Sprint(t.Name(), count.(*atomic.Int64).Add(1)), compiler, source, flags)
+}
+
+// calls counts those of compileWith by test, so that equal sources still come from different directories.
+var calls sync.Map
+
+// original is compileWith for the unpatched side of a comparison, which many cases share.
+func original(t testing.TB, compiler, source string, flags ...string) []byte {
+	t.Helper()
+	return objectOf(t, "original", compiler, source, flags)
+}
+
+// objectOf keeps its results in the user's cache, as Go does with its own. Calls with the same owner share one.
+func objectOf(t testing.TB, owner, compiler, source string, flags []string) []byte {
+	t.Helper()
 	path, err := exec.LookPath(compiler)
 	if err != nil {
 		t.Skip("no " + compiler)
+	}
+	cache, err := os.UserCacheDir()
+	if err != nil {
+		cache = t.TempDir()
+	}
+	key := sha256.Sum256(fmt.Appendf(nil, "%q %q %q %q %q", owner, identity(compiler), identity("as"), source, flags))
+	kept := filepath.Join(cache, "afloat", "test-objects", hex.EncodeToString(key[:]))
+	if object, err := os.ReadFile(kept); err == nil {
+		return object
 	}
 	dir := t.TempDir()
 	if err := os.WriteFile(filepath.Join(dir, "unit.c"), []byte(source), 0o600); err != nil {
@@ -43,23 +74,22 @@ func compileWith(t testing.TB, compiler, source string, flags ...string) []byte 
 	if err != nil {
 		t.Fatal(err)
 	}
+	if err := cmp.Or(os.MkdirAll(filepath.Dir(kept), 0o755), safefile.Replace(kept, object, 0o644)); err != nil {
+		t.Logf("the object is not kept: %v", err)
+	}
 	return object
 }
 
-// originals has the results of original, by its arguments.
-var originals sync.Map
+// versions has the results of identity.
+var versions sync.Map
 
-// original is compileWith for the unpatched side of a comparison, which many cases share.
-// The patched side is always compiled anew, so that equal sources still come from different directories.
-func original(t testing.TB, compiler, source string, flags ...string) []byte {
-	t.Helper()
-	key := strings.Join(append([]string{compiler, source}, flags...), "\x00")
-	object, found := originals.Load(key)
-	if !found {
-		object = compileWith(t, compiler, source, flags...)
-		originals.Store(key, object)
-	}
-	return slices.Clone(object.([]byte))
+// identity returns the version of a program, with that of its distribution's package.
+func identity(program string) string {
+	version, _ := versions.LoadOrStore(program, sync.OnceValue(func() string {
+		out, _ := exec.Command(program, "--version").Output() // clang needs no assembler
+		return string(out)
+	}))
+	return version.(func() string)()
 }
 
 func read(t *testing.T, object []byte) *Object {
