@@ -46,7 +46,7 @@ func TestRegressionsAnswer(t *testing.T) {
 		bad: brokenHandshakes, works: imapsWorks, names: []string{"TLS handshake failed"},
 	}, {
 		name: "postgresql-tls", packages: []string{"postgresql"}, units: []string{"postgresql@15-main"},
-		bad: brokenHandshakes, names: []string{"postgresql://127.0.0.1:5432"},
+		bad: brokenHandshakes, names: []string{"postgresql://127.0.0.1:5432"}, play: suspectFirst,
 		works: "timeout 5 openssl s_client -brief -starttls postgres -connect 127.0.0.1:5432 </dev/null 2>&1 | grep -q ESTABLISHED",
 	}, {
 		name: "front-page", packages: []string{"php-fpm"}, setup: answerShop, units: []string{"php8.2-fpm", "nginx"},
@@ -70,14 +70,26 @@ printf '#!/bin/sh\nsystemctl try-restart app\n' >DEBIAN/postinst`},
 		bad:   repack{"unbound", `printf 'server:\n access-control: 127.0.0.1/32 refuse\n' >etc/unbound/unbound.conf.d/lab.conf`},
 		works: "dig +short @127.0.0.1 localhost | grep -qx 127.0.0.1", names: []string{"dns://127.0.0.1:53"},
 	}, {
-		name: "memcached-closes", packages: []string{"memcached"}, units: []string{"memcached"},
-		bad:   repack{"memcached", `sed -i 's|^ExecStart=.*|ExecStart=/usr/bin/memcached -u memcache -l 127.0.0.1 -B binary|' lib/systemd/system/memcached.service`},
+		name: "memcached-garbles", packages: []string{"memcached"}, units: []string{"memcached"},
+		bad:   repack{"memcached", patchBytes("usr/bin/memcached", "VERSION ", "GARBLED ")},
 		works: `printf 'version\r\nquit\r\n' | busybox nc 127.0.0.1 11211 | grep -q VERSION`, names: []string{"memcached://127.0.0.1:11211"},
 	}}
 	for i := range faults {
 		faults[i].want = undoneAndBlocked
 	}
 	playRegressions(t, slices.Concat(faults, answeringCrowds(t))...)
+}
+
+// suspectFirst plays the case of a data store, which a lone host does not break twice in one run.
+func suspectFirst(r *regressionRun) {
+	r.offer(r.c.bad, r.c.good)
+	r.update()
+	r.wantWorking()
+	if blocks := r.blocks(); len(blocks) != 1 || blocks[0].final() {
+		r.Errorf("after the first run, the blocks are %+v, want one suspect", blocks)
+	}
+	r.update()
+	r.judge()
 }
 
 // answeringCrowds are harmless updates of hosts with many programs. The result must name each as seen to work.

@@ -168,7 +168,7 @@ cp --parents -L /usr/bin/busybox $(ldd /usr/bin/busybox | grep -o '/[^ ]*') /hom
 cat >/home/plain/job <<'END'
 ` + whileInstalled("crun") + `export STORAGE_DRIVER=vfs CONTAINERS_CONF=$PWD/containers.conf
 printf '[containers]\nkeyring = false\ndefault_sysctls = []\n' >containers.conf
-podman run -d --name store --restart always --stop-timeout 0 --network host --pid host --cgroups disabled --rootfs image /usr/bin/busybox httpd -f -p 8300
+podman run -d --name store --restart always --stop-timeout 0 --network host --pid host --rootfs image /usr/bin/busybox httpd -f -p 8300
 until installed; do sleep 0.5; done
 podman kill store
 END

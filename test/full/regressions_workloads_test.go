@@ -65,7 +65,7 @@ idle docker owned; docker stop owned; systemctl start owned`,
 	}, {
 		name:  "docker-deployment",
 		setup: docker + "for name in store replaced stopped; do idle docker $name --restart unless-stopped; done; idle docker finished",
-		bad: runningScript("containerd", "docker rm -f replaced; echo 1 >/srv/flags/replaced; idle docker replaced --restart always; "+
+		bad: runningScript("containerd", "docker rm -f replaced; echo 1 >/srv/flags/replaced; /usr/local/bin/idle docker replaced --restart always; "+
 			"docker stop stopped; echo 3 >/srv/flags/finished"),
 		works: "state docker Status running store",
 		want:  allKept, names: []string{"old code of the host"}, watch: 70 * time.Second,
@@ -107,11 +107,11 @@ afloat-agent status | grep "running old code.*container $(docker ps --quiet --fi
 	}, {
 		name: "containerd-cannot-create",
 		setup: `systemctl enable --quiet --now containerd
-for namespace in default k8s.io; do
-  ctr -n $namespace run --detach --runc-binary /usr/local/bin/lab-runc --cgroup "" --cpu-shares 0 --rootfs --label containerd.io/restart.status=running \
-    --label containerd.io/restart.policy=always /srv/image store /bin/sleep 99999
+for name in default/store k8s.io/pod; do
+  ctr -n ${name%/*} run --detach --runc-binary /usr/local/bin/lab-runc --cgroup "" --cpu-shares 0 --rootfs --label containerd.io/restart.status=running \
+    --label containerd.io/restart.policy=always /srv/image ${name#*/} /bin/sleep 99999
 done`,
-		bad: refusing("runc", "create"), good: runningScript("containerd", "ctr tasks kill --signal KILL store || true"),
+		bad: refusing("runc", "create"), good: runningScript("containerd", "ctr tasks kill --signal KILL store || true; ctr -n k8s.io tasks kill --signal KILL pod || true"),
 		works: "ctr tasks list | grep RUNNING",
 		want:  undoneAndBlocked, names: []string{"container default/store", "Kubernetes pods"},
 	}}

@@ -41,7 +41,12 @@ func (l look) starter() func(ctx context.Context, id string) error {
 		return l.runtime.start
 	}
 	if r, able := l.runtime.(restarter); able && needsRestart(l.was, l.now, l.change) {
-		return r.restart
+		return func(ctx context.Context, id string) error {
+			if r.restart(ctx, id) == nil {
+				return nil
+			}
+			return l.runtime.start(ctx, id) // Podman records the error only of a plain start
+		}
 	}
 	return nil
 }
