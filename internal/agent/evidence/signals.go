@@ -6,6 +6,7 @@ import (
 
 	"github.com/afloat-project/afloat/internal/agent/converge"
 	"github.com/afloat-project/afloat/internal/model/signals"
+	"github.com/afloat-project/afloat/internal/model/verdict"
 )
 
 // These divide the setting verify-within. The comments give the result for its default.
@@ -21,6 +22,8 @@ type Signals struct {
 	Last signals.Readings
 	// all is the CLOCK_BOOTTIME at which every subject was read, and some the one at which any was.
 	all, some time.Duration
+	// overloaded are the subjects that other clients have kept busy at any reading.
+	overloaded signals.Readings
 }
 
 // Due returns those of the readings from before a change that are to be taken again. now is CLOCK_BOOTTIME.
@@ -40,11 +43,27 @@ func (g Signals) After(before, due, taken signals.Readings, now time.Duration) S
 		return g
 	}
 	g.Last, g.some = g.Last.Where(func(r signals.Reading) bool { return !due.Has(r.Subject) }).Updated(taken), now
+	g.overloaded = g.overloaded.Updated(taken.Where(func(r signals.Reading) bool { return r.Overloaded }))
 	if len(due) == len(before) {
 		g.all = now
 	}
 	return g
 }
+
+// WithoutOverloaded returns the readings from before a change that still count, some time after it. Clients can keep a
+// service in rotation busy for as long as they like, and must not keep an update from it that way. Such a service gets
+// half of the checks' time, in case it is only starting.
+func (g Signals) WithoutOverloaded(before signals.Readings, elapsed time.Duration, u *converge.Update, s Settings) signals.Readings {
+	if s.Drains || elapsed < s.limitOf(verdict.Symptom{}, u)/2 {
+		return before
+	}
+	return before.Where(func(r signals.Reading) bool {
+		return !g.overloaded.Has(r.Subject) || g.Last.Of(r.Subject).State != signals.NotReady
+	})
+}
+
+// Overloaded reports whether other clients have kept any subject busy.
+func (g Signals) Overloaded() bool { return len(g.overloaded) > 0 }
 
 // WithSignals returns the examination with the signals that no longer work. A service that is not ready
 // has all of verify-within to answer.

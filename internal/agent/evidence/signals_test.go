@@ -61,6 +61,29 @@ func TestWhenASignalCounts(t *testing.T) {
 	}
 }
 
+func TestClientsCannotKeepAServiceBusyAgainstAnUpdate(t *testing.T) {
+	before, overloaded := signals.Readings{front}, frontIs(signals.NotReady)
+	overloaded[0].Overloaded = true
+	for name, c := range map[string]struct {
+		settings    Settings
+		first, last signals.Readings
+		elapsed     time.Duration
+		counts      bool
+	}{
+		"overloaded":                 {lone, overloaded, overloaded, DefaultWithin / 2, false},
+		"its clients were seen once": {lone, overloaded, frontIs(signals.NotReady), DefaultWithin / 2, false},
+		"it may only be starting":    {lone, overloaded, overloaded, 3 * time.Minute, true},
+		"it hangs without clients":   {lone, frontIs(signals.NotReady), frontIs(signals.NotReady), DefaultWithin, true},
+		"it gives errors now":        {lone, overloaded, frontIs(signals.Fails), DefaultWithin, true},
+		"drained":                    {joined, overloaded, overloaded, DefaultWithin, true},
+	} {
+		g := Signals{}.After(before, before, c.first, time.Hour).After(before, before, c.last, time.Hour+c.elapsed)
+		if got := g.WithoutOverloaded(before, c.elapsed, nil, c.settings); got.Has(front.Subject) != c.counts {
+			t.Errorf("%s: %v still count", name, got)
+		}
+	}
+}
+
 func TestSignalsAreNotReadAtEveryRun(t *testing.T) {
 	ssh := signals.Reading{Subject: signals.Subject{Kind: signals.WayIn, Name: "ssh"}, State: signals.Works}
 	before, after := signals.Readings{front, ssh}, append(frontIs(signals.Fails), ssh)

@@ -93,6 +93,11 @@ func (h *Executor) examineSignals(ctx context.Context, now time.Duration) (e evi
 	if due := u.signals.Due(before, now, settings); len(due) > 0 {
 		u.signals = u.signals.After(before, due, h.readSignals(ctx, h.queryAfter(j), due), now)
 	}
+	if u.signals.Overloaded() {
+		since, _ := evidence.Disrupted(j)
+		settings.Drains = h.Drains()
+		before = u.signals.WithoutOverloaded(before, now-since, j.Update, settings)
+	}
 	e = e.WithSignals(before, u.signals.Last)
 	if c, _ := h.comparisonFor(j.OrderedAction); c != nil && len(e.Wrong) > 0 {
 		return e.Forgiving(before, u.signals.Last, c.BrokenSites, now-h.hands.probing, settings)

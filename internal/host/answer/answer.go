@@ -127,5 +127,6 @@ func (s *survey) read(ctx context.Context, q signals.Query, r signals.Reading, r
 	}
 	r = r.With(got.state, strings.ToValidUTF8(got.detail, "?"))
 	r.Relayed = got.relayed && got.state != signals.Works
+	r.Overloaded = got.state == signals.NotReady && s.isOverloaded(requests[i], got, requests)
 	return r
 }

@@ -51,6 +51,7 @@ func openHTTP(ctx context.Context, s *session) error {
 	case isLimit, isMaintenance:
 		return excuse{signals.Unknown, s.detail}
 	case status >= http.StatusBadGateway && status <= http.StatusGatewayTimeout:
+		s.slow = status == http.StatusGatewayTimeout
 		return excuse{signals.NotReady, s.detail}
 	case status >= http.StatusInternalServerError:
 		return errors.New(s.detail)

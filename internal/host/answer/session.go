@@ -29,6 +29,8 @@ type result struct {
 	unsuitable bool
 	// relayed is signals.Reading.Relayed.
 	relayed bool
+	// slow is set if the time was up, for the agent or for a gateway.
+	slow bool
 }
 
 // protocol is how afloat speaks one of software's protocols.
@@ -97,7 +99,7 @@ func (r request) make(parent context.Context, limit time.Duration) result {
 	case parent.Err() != nil, !r.holder.stillHolds():
 		return result{}
 	case ctx.Err() != nil:
-		s.state, s.detail = signals.NotReady, "no answer within "+limit.String()
+		s.state, s.detail, s.slow = signals.NotReady, "no answer within "+limit.String(), true
 	case errors.As(err, &excused):
 		s.state, s.detail = excused.state, excused.text
 	default:

@@ -99,7 +99,7 @@ func (s sockets) addInternet(protocol string, row procnet.Socket) (more bool) {
 	} else if !at.Addr().IsUnspecified() {
 		open.address = at.Addr().String()
 	}
-	s.byInode[row.Inode], s.bound[row.Inode] = open, Bound{Socket: software.Socket{Network: protocol, Address: at}}
+	s.byInode[row.Inode], s.bound[row.Inode] = open, Bound{Socket: software.Socket{Network: protocol, Address: at}, Waiting: row.Received}
 	return true
 }
 

@@ -50,6 +50,8 @@ type Bound struct {
 	software.Socket
 	// File has the low bits of the inode of a Unix socket's file.
 	File uint32
+	// Waiting counts the connections that it has yet to accept.
+	Waiting uint32
 }
 
 // Bound returns the listening sockets of the host's own network namespace, by inode.

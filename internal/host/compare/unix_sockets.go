@@ -24,12 +24,13 @@ func (s sockets) addUnix() error {
 		requestSize, statesAt, showAt = 24, 4, 12 // struct unix_diag_req
 		answerSize, inodeAt           = 16, 4     // struct unix_diag_msg
 		listening, showName, nameKind = 1 << 10, 1, 0
-		showFile, fileKind            = 2, 1 // struct unix_diag_vfs
+		showFile, fileKind            = 2, 1  // struct unix_diag_vfs
+		showQueue, queueKind          = 16, 4 // struct unix_diag_rqlen
 	)
 	request := make([]byte, requestSize)
 	request[0] = unix.AF_UNIX
 	binary.NativeEndian.PutUint32(request[statesAt:], listening)
-	binary.NativeEndian.PutUint32(request[showAt:], showName|showFile)
+	binary.NativeEndian.PutUint32(request[showAt:], showName|showFile|showQueue)
 	return askKernel(unix.NETLINK_SOCK_DIAG, unix.SOCK_DIAG_BY_FAMILY, request, func(answer []byte) {
 		if len(answer) < answerSize {
 			return
@@ -37,7 +38,11 @@ func (s sockets) addUnix() error {
 		m, inode := message{attributes: answer[answerSize:]}, fmt.Sprint(binary.NativeEndian.Uint32(answer[inodeAt:]))
 		path := unix.ByteSliceToString(m.attribute(nameKind))
 		if file := m.attribute(fileKind); len(file) >= 4 && strings.HasPrefix(path, "/") {
-			s.bound[inode] = Bound{Socket: software.Socket{Network: "unix", Path: path}, File: binary.NativeEndian.Uint32(file)}
+			b := Bound{Socket: software.Socket{Network: "unix", Path: path}, File: binary.NativeEndian.Uint32(file)}
+			if queue := m.attribute(queueKind); len(queue) >= 4 {
+				b.Waiting = binary.NativeEndian.Uint32(queue)
+			}
+			s.bound[inode] = b
 		}
 		if fixedPath().MatchString(path) && !strings.Contains(path, "tmp") {
 			s.byInode[inode] = socket{name: "unix:" + numbers().ReplaceAllString(path, "N")} // it may have a process ID

@@ -36,6 +36,8 @@ type Socket struct {
 	// UID is the user who has made the socket. It and Inode are 0 once no process has the socket open.
 	UID   uint32
 	Inode string
+	// Received counts the unread bytes, or the connections that wait for a listener.
+	Received uint32
 }
 
 // Each visits the "tcp" or "udp" sockets of the host below root. If visit returns false, it skips the
@@ -66,12 +68,14 @@ func eachIn(table string, visit func(Socket) bool) error {
 }
 
 func parse(row []string) (s Socket, ok bool) {
-	const local, remote, state, user, inode = 1, 2, 3, 7, 9
+	const local, remote, state, queues, user, inode = 1, 2, 3, 4, 7, 9
 	if len(row) <= inode {
 		return s, false
 	}
 	uid, err := strconv.ParseUint(row[user], 10, 32)
-	s = Socket{State: State(row[state]), UID: uint32(uid), Inode: row[inode]}
+	_, unread, _ := strings.Cut(row[queues], ":")
+	received, _ := strconv.ParseUint(unread, 16, 32) // 0 will do
+	s = Socket{State: State(row[state]), UID: uint32(uid), Inode: row[inode], Received: uint32(received)}
 	s.Remote, _ = endpoint(row[remote]) // the zero address matches nothing
 	s.Local, ok = endpoint(row[local])
 	return s, ok && err == nil

@@ -74,11 +74,13 @@ type Reading struct {
 	Detail string `json:"detail,omitempty"`
 	// Relayed is set if the service has answered, and the failure may be that of another service behind it.
 	Relayed bool `json:"relayed,omitempty"`
+	// Overloaded is set if other clients may be why the service is NotReady.
+	Overloaded bool `json:"-"`
 }
 
 // With returns the reading with a result.
 func (r Reading) With(state State, detail string) Reading {
-	r.State, r.Detail, r.Relayed = state, detail, false
+	r.State, r.Detail, r.Relayed, r.Overloaded = state, detail, false, false
 	return r
 }
 
