@@ -51,7 +51,8 @@ func (t *turn) ingestHints(seen *inventory.HostStatus, h *state.Host) bool {
 // hintAfter returns a rollout's hint with the report of one more host, or nil if that changes nothing.
 func (t *turn) hintAfter(r *rollout.Rollout, id fleet.HostID, h *state.Host, y signals.Hint) *rollout.Hint {
 	old := r.HintOf(y.Subject)
-	if old != nil && slices.Contains(old.Hosts, id) || old == nil && !r.HasRoomForHint(id) {
+	counted, lacksRoom := old != nil && slices.Contains(old.Hosts, id), old == nil && !r.HasRoomForHint(id)
+	if counted || lacksRoom {
 		return nil
 	}
 	suspects := t.hintSuspects(r, h, y)

@@ -72,7 +72,8 @@ var advisoryLike = lazy.Regexp(`(?i)^(CVE|DSA|DLA|ELA|USN|LSN|ALAS|(RH|EL|AL|RL|
 // advisoryWarnings names the advisories that are read as package names, and so match nothing.
 func (p *Policy) advisoryWarnings() (all []string) {
 	for _, name := range p.Target.Names() {
-		if p.Target.Action == Packages && (packages.IsMalformedAdvisoryID(name) || advisoryLike().MatchString(name) && !packages.IsAdvisoryID(name)) {
+		onlyLooksLikeOne := advisoryLike().MatchString(name) && !packages.IsAdvisoryID(name)
+		if p.Target.Action == Packages && (packages.IsMalformedAdvisoryID(name) || onlyLooksLikeOne) {
 			all = append(all, fmt.Sprintf("warning: target.packages entry %q is read as the name of a package; security advisories have forms such as DSA-5724-1, RHSA-2024:4312 or CVE-2024-6387", name))
 		}
 	}
