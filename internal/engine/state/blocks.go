@@ -163,6 +163,10 @@ func (blocks blockTable) blockReverted(r *rollout.Rollout, bad Bad, judged bool,
 	if code := kernelCode(r, suspects); kernelCrashed && len(code) > 0 {
 		suspects = code
 	}
+	if kernelCrashed && version >= unbootedVersion {
+		unbooted := blocks.s.unbooted(r)
+		suspects = slices.DeleteFunc(suspects, func(release packages.Release) bool { return slices.Contains(unbooted, release) })
+	}
 	if version >= partsVersion {
 		blocks.blockImages(r, suspects, bad)
 	}
