@@ -167,6 +167,14 @@ func TestWhichClientOwnsAContainer(t *testing.T) {
 func TestGuestStates(t *testing.T) {
 	want := map[string]phase{"mail": running, "it's off": halted, "migrated": halted, "paused": halted, "dead": crashed, "failed": refused}
 	states := map[string][2]int{"mail": {1, 1}, "it's off": {5, 1}, "migrated": {5, 4}, "paused": {3, 2}, "dead": {5, 3}, "failed": {5, 6}}
+	logs := t.TempDir()
+	for reason, p := range map[string]phase{"crashed": crashed, "destroyed": halted, "unknown": exited} { // after a restart of the daemon
+		want[reason], states[reason] = p, [2]int{5, 0}
+		text := strings.Repeat("2027-01-04 18:05:09.031+0000: shutting down, reason=failed\n", 9) + "2027-01-04 18:05:11.412+0000: shutting down, reason=" + reason + "\n"
+		if err := os.WriteFile(filepath.Join(logs, reason+".log"), []byte(text), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
 	virsh := func(_ context.Context, _ string, args ...string) (text string, _ error) {
 		if slices.Contains(args, "--autostart") {
 			return "mail\n", nil
@@ -176,7 +184,7 @@ func TestGuestStates(t *testing.T) {
 		}
 		return text, nil
 	}
-	got, _ := libvirt{ask: virsh}.inspect(t.Context(), nil)
+	got, _ := libvirt{ask: virsh, logs: logs}.inspect(t.Context(), nil)
 	for name, p := range want {
 		if got[name].phase != p {
 			t.Errorf("%s: got phase %d, want %d", name, got[name].phase, p)

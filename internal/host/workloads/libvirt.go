@@ -1,11 +1,15 @@
 package workloads
 
 import (
+	"cmp"
 	"context"
 	"maps"
+	"path/filepath"
 	"slices"
 	"strings"
 
+	"github.com/afloat-project/afloat/internal/base/lazy"
+	"github.com/afloat-project/afloat/internal/base/safefile"
 	"github.com/afloat-project/afloat/internal/host/boot"
 )
 
@@ -13,6 +17,8 @@ import (
 type libvirt struct {
 	ask    boot.Runner
 	socket string
+	// logs is the directory of the guests' logs.
+	logs string
 }
 
 // virsh names the socket, because libvirt might otherwise choose that of an idle daemon.
@@ -29,7 +35,22 @@ var guestPhases = map[string]phase{
 	"5 8": crashed, // shut off, because the daemon could not reconnect to it
 }
 
-const guestRunning = "1"
+const guestRunning, guestOff, reasonUnknown = "1", "5", "0"
+
+// shutoffReasons has virDomainShutoffReason by the words of a guest's log.
+var shutoffReasons = map[string]string{"shutdown": "1", "destroyed": "2", "crashed": "3", "migrated": "4", "saved": "5", "failed": "6", "daemon": "8"}
+
+var lastShutoff = lazy.Regexp(`(?m)^[-\d]+ [\d:.+]+: shutting down, reason=(\w+)\n\z`)
+
+// loggedReason returns why a guest was shut off. The daemon forgets that at a restart, which an update may cause several times.
+func (l libvirt) loggedReason(name string) string {
+	const lastLine = 200
+	text, _ := safefile.Tail(filepath.Join(l.logs, name+".log"), 1, lastLine) // without a log, the reason stays unknown
+	if match := lastShutoff().FindSubmatch(text); match != nil {
+		return cmp.Or(shutoffReasons[string(match[1])], reasonUnknown)
+	}
+	return reasonUnknown
+}
 
 func (l libvirt) inspect(ctx context.Context, _ []origin) (map[string]workload, error) {
 	text, err := l.virsh(ctx, "domstats", "--state")
@@ -44,6 +65,9 @@ func (l libvirt) inspect(ctx context.Context, _ []origin) (map[string]workload, 
 		case "state.state":
 			state = value
 		case "state.reason":
+			if state == guestOff && value == reasonUnknown {
+				value = l.loggedReason(name)
+			}
 			all[name] = guest(name, state, value)
 		}
 	}

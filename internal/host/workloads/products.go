@@ -49,7 +49,9 @@ var products = []product{
 		name:     libvirtName,
 		daemons:  []daemon{{"virtqemud.service", "run/libvirt/virtqemud-sock"}, {"libvirtd.service", "run/libvirt/libvirt-sock"}},
 		programs: []string{"qemu-system-*", "qemu-kvm", "virtqemud", "libvirtd"},
-		open:     func(c *Checker, socket string) runtime { return libvirt{c.Ask, socket} },
+		open: func(c *Checker, socket string) runtime {
+			return libvirt{c.Ask, socket, filepath.Join(c.Root, "var/log/libvirt/qemu")}
+		},
 	},
 }
 
