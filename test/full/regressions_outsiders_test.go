@@ -83,6 +83,7 @@ sed -i 's/^pm = .*/pm = static/; s/^pm.max_children = .*/pm.max_children = 2/; $
 	bad:     repack{name: "nginx"},
 	works:   "systemctl stop clients || true; remote curl -fsS http://shop.test/",
 	want:    noneUndone,
+	names:   []string{"knows whether it works:\n  nginx.service"},
 	after:   `grep -q 'export.php.* 50[24] ' /var/log/nginx/access.log`,
 }
 
@@ -168,7 +169,7 @@ cp --parents -L /usr/bin/busybox $(ldd /usr/bin/busybox | grep -o '/[^ ]*') /hom
 cat >/home/plain/job <<'END'
 ` + whileInstalled("crun") + `export STORAGE_DRIVER=vfs CONTAINERS_CONF=$PWD/containers.conf
 printf '[containers]\nkeyring = false\ndefault_sysctls = []\n' >containers.conf
-podman run -d --name store --restart always --stop-timeout 0 --network host --pid host --rootfs image /usr/bin/busybox httpd -f -p 8300
+podman run -d --name store --restart always --stop-timeout 0 --network host --pid host --rootfs $PWD/image /usr/bin/busybox httpd -f -p 8300
 until installed; do sleep 0.5; done
 podman kill store
 END

@@ -11,7 +11,7 @@ type Seen struct {
 	// Working are the subjects that worked before the change and after it. More counts those that the list has no room for.
 	Working []Subject `json:"working,omitempty" since:"2"`
 	More    int       `json:"more,omitempty" since:"2"`
-	// Unchecked are the restarted services that run, and that no signal has seen to work.
+	// Unchecked are the restarted services that run, and that no signal has seen to work, or whose clients have kept one from it.
 	Unchecked []string `json:"unchecked,omitempty" since:"2"`
 	// Untested are the restarted services whose configuration test could not run, or gave no result.
 	Untested []string `json:"untested,omitempty" since:"2"`
@@ -36,7 +36,8 @@ func SeenOf(after Readings, restarted []string) (s Seen) {
 	}
 	for _, unit := range restarted {
 		checked := slices.ContainsFunc(ofRestarted, func(r Reading) bool { return r.Unit == unit })
-		if !checked && strings.HasSuffix(unit, ".service") && len(s.Unchecked) < MaxSeen {
+		busy := slices.ContainsFunc(after.In(NotReady), func(r Reading) bool { return r.Unit == unit })
+		if (!checked || busy) && strings.HasSuffix(unit, ".service") && len(s.Unchecked) < MaxSeen {
 			s.Unchecked = append(s.Unchecked, unit)
 		}
 		if after.In(Unknown).Has(Subject{NextStart, unit, Configuration}) && len(s.Untested) < MaxSeen {
