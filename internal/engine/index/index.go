@@ -204,7 +204,16 @@ func (x *Host) TakenOut() bool {
 	if h.DownAt > 0 && h.ReleasedAt == h.DownAt {
 		return false
 	}
-	return h.Phase == rollout.Failed && h.Act != nil || h.DownAt > 0 && x.Status.Report.Down.Symptom != ""
+	return h.Phase == rollout.Failed && h.Act != nil || h.DownAt > 0 && x.Status.Report.Down.Symptom != "" || x.returnsFromAside()
+}
+
+// returnsFromAside reports whether the host was set aside after its drain, and is still on its way back into rotation.
+func (x *Host) returnsFromAside() bool {
+	h, report := x.Decided, &x.Status.Report
+	_, returning := inventory.ActionPhase(report.Phase)
+	failedChecks := slices.ContainsFunc(h.FailedChecks, func(f state.FailedChecks) bool { return !f.Retry.IsZero() })
+	awaitsRetry := failedChecks || h.Aside != nil && !h.Aside.Retry.IsZero()
+	return awaitsRetry && (returning || report.Generation < h.Generation)
 }
 
 // Observer says that the server keeps a host in observe mode, and that nothing is being
