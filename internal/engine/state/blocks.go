@@ -156,14 +156,18 @@ func (blocks blockTable) blockUpdates(releases []packages.Release, bad Bad) {
 // kernel code, if the rollout has any. The next run tests the rest again.
 func (blocks blockTable) blockReverted(r *rollout.Rollout, bad Bad, judged bool, version int) {
 	bad.Presumed = true
-	suspects := slices.DeleteFunc(r.UsedReleases(), func(release packages.Release) bool {
-		return judged && blocks.s.final(r, release, bad.At)
-	})
 	kernelCrashed := judged && version >= partsVersion && slices.ContainsFunc(r.Crashed[r.Pardoned:], gate.Crash.Signed)
+	calmUntil := bad.At
+	if kernelCrashed && version >= crashBlocksVersion { // the time for which crashes have held the rollout proves nothing
+		calmUntil = r.Crashed[r.Pardoned].At
+	}
+	suspects := slices.DeleteFunc(r.UsedReleases(), func(release packages.Release) bool {
+		return judged && blocks.s.final(r, release, calmUntil)
+	})
 	if code := kernelCode(r, suspects); kernelCrashed && len(code) > 0 {
 		suspects = code
 	}
-	if kernelCrashed && version >= unbootedVersion {
+	if kernelCrashed && version >= crashBlocksVersion {
 		unbooted := blocks.s.unbooted(r)
 		suspects = slices.DeleteFunc(suspects, func(release packages.Release) bool { return slices.Contains(unbooted, release) })
 	}

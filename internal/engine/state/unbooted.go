@@ -8,8 +8,9 @@ import (
 	"github.com/afloat-project/afloat/internal/model/packages"
 )
 
-// unbootedVersion is the first record version in which crashes block no kernel that came beside a newer one.
-const unbootedVersion = 10
+// crashBlocksVersion is the first record version in which crashes block no kernel that came beside a newer one,
+// and in which an update does not become proven while they hold its rollout.
+const crashBlocksVersion = 10
 
 // unbooted returns the updates of a rollout whose kernel no crashed host has run, because each of those that
 // got it also got a newer one. It returns none if it is unknown what one of those hosts got.
