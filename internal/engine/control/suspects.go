@@ -8,6 +8,7 @@ import (
 	"github.com/afloat-project/afloat/internal/engine/rollout"
 	"github.com/afloat-project/afloat/internal/engine/state"
 	"github.com/afloat-project/afloat/internal/model/fleet"
+	"github.com/afloat-project/afloat/internal/model/kernel"
 	"github.com/afloat-project/afloat/internal/model/packages"
 	"github.com/afloat-project/afloat/internal/model/wire"
 )
@@ -125,8 +126,10 @@ func changesKernel(s *state.State, h *state.Host, p state.Place, report *wire.Re
 		if !packages.BringsKernel(entry.Name) {
 			return packages.BringsModule(entry.Name)
 		}
-		// A later kernel may be pending while this one runs.
-		runs := report.Pending.Kernel == "" || packages.KernelIn(entry.Package) == report.Kernel.Release
+		// A later kernel may be pending while this one runs, or may have come with a later update.
+		brought, running := packages.KernelIn(entry.Package), report.Kernel.Release
+		superseded := brought != "" && kernel.Flavour(brought) == kernel.Flavour(running) && kernel.Later(running, brought)
+		runs := (report.Pending.Kernel == "" && !superseded) || brought == running
 		return (ownsBoot && runs) || p.Phase.Acting()
 	})
 }
