@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/afloat-project/afloat/internal/engine/gate"
+	"github.com/afloat-project/afloat/internal/engine/inventory"
 	"github.com/afloat-project/afloat/internal/engine/rollout"
 	"github.com/afloat-project/afloat/internal/model/bundle"
 )
@@ -38,14 +39,14 @@ func (t *turn) doubted(r *rollout.Rollout, verdict gate.Verdict) gate.Verdict {
 // otherSuspect returns a rollout that explains the crashes of r at least as well as r does, or nil.
 func (t *turn) otherSuspect(r *rollout.Rollout) *rollout.Rollout {
 	for _, other := range t.State.Rollouts() {
-		shared, own := splitCrashes(r, other)
+		shared, own := t.splitCrashes(r, other)
 		if other == r || shared == 0 || own >= gate.RevertHosts {
 			continue
 		}
 		if condemned(other) {
 			return other
 		}
-		_, othersOwn := splitCrashes(other, r)
+		_, othersOwn := t.splitCrashes(other, r)
 		if undecided := own == othersOwn && t.odds(r, other) < clearOdds; undecided || own < othersOwn {
 			return other
 		}
@@ -78,36 +79,58 @@ func (t *turn) odds(r, other *rollout.Rollout) float64 {
 	return all
 }
 
-// reach returns how many hosts have had the change of a rollout, and at least 1. A live patch that
-// has loaded well also counts the hosts that got the same patch set, for any kernel, without a crash.
+// reach returns how many hosts have had the change of a rollout, and at least 1. For a live patch, that includes the
+// other rollouts of its patch set that have crashes. One that has loaded well also counts the hosts that run the set, for
+// any kernel, without a crash. A host that has lost it, as by booting a new kernel, may not have had it for long enough.
 func (t *turn) reach(r *rollout.Rollout) int {
-	hosts := max(r.Exposure.Exposed, 1)
-	if slices.ContainsFunc(r.Crashed[r.Pardoned:], func(c gate.Crash) bool { return c.After <= gate.ApplyWindow }) {
-		return hosts
-	}
 	sameSet := func(d bundle.Digest) bool {
 		name := t.Inventory.Catalog[d].Manifest.Name
 		return name != "" && slices.ContainsFunc(r.Bundles, func(own bundle.Digest) bool { return t.Inventory.Catalog[own].Manifest.Name == name })
 	}
+	crashing, hosts, elsewhere := []string{r.ID}, r.Exposure.Exposed, 0
 	for _, other := range t.State.Rollouts() {
-		runsWell := !condemned(other) && len(other.Crashed) == other.Pardoned
-		if other != r && runsWell && slices.ContainsFunc(other.Bundles, sameSet) {
-			hosts += other.Exposure.Exposed
+		switch {
+		case other == r, condemned(other), !slices.ContainsFunc(other.Bundles, sameSet):
+		case len(other.Crashed) > other.Pardoned:
+			crashing, hosts = append(crashing, other.ID), hosts+other.Exposure.Exposed
+		default:
+			elsewhere += other.Exposure.Exposed
 		}
 	}
-	return hosts
+	crashedAtLoad := slices.ContainsFunc(r.Crashed[r.Pardoned:], func(c gate.Crash) bool { return c.After <= gate.ApplyWindow })
+	if crashedAtLoad || elsewhere == 0 {
+		return max(hosts, 1)
+	}
+	running := 0
+	for id, h := range t.Inventory.ByID {
+		counted := func(rollout string) bool { return t.State.Decided(id).In(rollout).Admitted() }
+		if sameSet(inventory.Enabled(h.Report.Live)) && !slices.ContainsFunc(crashing, counted) {
+			running++
+		}
+	}
+	return max(hosts+min(elsewhere, running), 1)
 }
 
 // splitCrashes counts the crashes of r that the other rollout could have caused too, and the rest.
-func splitCrashes(r, other *rollout.Rollout) (shared, own int) {
+func (t *turn) splitCrashes(r, other *rollout.Rollout) (shared, own int) {
 	for _, c := range r.Crashed[r.Pardoned:] {
-		if slices.Contains(c.Suspects, other.ID) {
+		if t.mayHaveCaused(other, c, r) {
 			shared++
 		} else {
 			own++
 		}
 	}
 	return shared, own
+}
+
+// mayHaveCaused reports whether the change of one rollout is a suspect of a crash that counts against another. A policy
+// that follows a feed may give hosts one bundle in several rollouts.
+func (t *turn) mayHaveCaused(r *rollout.Rollout, c gate.Crash, against *rollout.Rollout) bool {
+	return slices.ContainsFunc(c.Suspects, func(id string) bool {
+		suspect := t.State.Rollout(id)
+		isSibling := suspect != nil && suspect != against && slices.ContainsFunc(suspect.Bundles, func(d bundle.Digest) bool { return slices.Contains(r.Bundles, d) })
+		return id == r.ID || isSibling
+	})
 }
 
 func condemned(r *rollout.Rollout) bool {
@@ -150,7 +173,7 @@ func (t *turn) acquit() {
 			continue
 		}
 		for _, other := range t.State.Rollouts() {
-			if explainsInstead(other, r) && t.State.BlocksByRevert(r.ID) {
+			if t.explainsInstead(other, r) && t.State.BlocksByRevert(r.ID) {
 				t.rec.Acquittals = append(t.rec.Acquittals, state.Acquittal{Rollout: r.ID, Culprit: other.ID})
 				break
 			}
@@ -164,12 +187,12 @@ func revertedForCrashes(r *rollout.Rollout) bool {
 
 // explainsInstead reports whether a culprit crashes hosts without r, and could have caused every crash of r.
 // The rollout of a limited key says nothing about that of an unlimited one.
-func explainsInstead(culprit, r *rollout.Rollout) bool {
+func (t *turn) explainsInstead(culprit, r *rollout.Rollout) bool {
 	lacksAuthority := culprit.Limited && !r.Limited
 	if culprit == r || !revertedForCrashes(culprit) || lacksAuthority {
 		return false
 	}
-	shared, own := splitCrashes(r, culprit)
-	_, culpritsOwn := splitCrashes(culprit, r)
+	shared, own := t.splitCrashes(r, culprit)
+	_, culpritsOwn := t.splitCrashes(culprit, r)
 	return shared > 0 && own == 0 && culpritsOwn >= gate.RevertHosts
 }
