@@ -194,7 +194,7 @@ func (t *TrackRecord) AwaitsGroup(r *rollout.Rollout, on packages.Platform, g pe
 
 // CanaryFor returns a canary that is testing an update for a rollout, in one peer group or in any if that is nil.
 // It may be one of another rollout, if isAwaited says so and that rollout is not limited.
-// A rollout in a hurry waits for no slower one, because a regular canary may soak for hours.
+// A rollout in a hurry waits for no slower one, because a regular canary may soak for hours, unless that is being undone.
 func (s *State) CanaryFor(r *rollout.Rollout, on packages.Platform, release packages.Release, group *peers.Group) *rollout.Canary {
 	if c := r.CanaryAmong(on, release, group); c != nil {
 		return c
@@ -206,9 +206,11 @@ func (s *State) CanaryFor(r *rollout.Rollout, on packages.Platform, release pack
 func (s *State) CanaryElsewhere(r *rollout.Rollout, on packages.Platform, release packages.Release, group *peers.Group) *rollout.Canary {
 	for _, id := range s.RolloutIDs {
 		other := s.rollouts[id]
-		slower := other.Policy.Haste() < r.Policy.Haste()
-		worthWaiting := id != r.ID && !other.Limited && !slower
-		if c := other.CanaryAmong(on, release, group); c != nil && worthWaiting && s.isAwaited(other, c) {
+		c := other.CanaryAmong(on, release, group)
+		if c == nil || id == r.ID || other.Limited || !s.isAwaited(other, c) {
+			continue
+		}
+		if slower := other.Policy.Haste() < r.Policy.Haste(); !slower || s.isUndoing(other, c) {
 			return c
 		}
 	}
@@ -225,11 +227,20 @@ func (s *State) isAwaited(r *rollout.Rollout, c *rollout.Canary) bool {
 	return r.Phase != rollout.PhasePaused && h != nil && h.Trouble.Accuses(r.ID)
 }
 
-// activeCanaries counts the canaries that other rollouts wait for.
+// isUndoing reports whether a canary's verdict is minutes away. An undo that is stuck holds its rollout.
+func (s *State) isUndoing(r *rollout.Rollout, c *rollout.Canary) bool {
+	h := s.Decided(c.Host)
+	return s.Permits(r.ID) && h != nil && h.Phase == rollout.Reverting && h.Trouble.Accuses(r.ID)
+}
+
+// activeCanaries counts the canaries that other rollouts wait for, and once more those that all wait for.
 func (s *State) activeCanaries() (n int) {
 	for _, r := range s.rollouts {
 		for i := range r.Canaries {
 			if s.isAwaited(r, &r.Canaries[i]) {
+				n++
+			}
+			if s.isUndoing(r, &r.Canaries[i]) {
 				n++
 			}
 		}
