@@ -9,8 +9,9 @@ mkdir -p "$work"
 
 # Without the security and updates suites, so that the hosts have real updates pending.
 apt-get indextargets --format "deb \$(SITE) $codename \$(COMPONENT)" 'Created-By: Packages' 'Origin: Debian' "Codename: $VERSION_CODENAME" >"$work/sources"
+# Java's packages need the directories of the manual.
 mmdebstrap --quiet --mode=root --variant=minbase --format=directory \
-  --dpkgopt=force-unsafe-io --dpkgopt='path-exclude=/usr/share/doc/*' --dpkgopt='path-exclude=/usr/share/man/*' --dpkgopt='path-exclude=/usr/share/locale/*' \
+  --dpkgopt=force-unsafe-io --dpkgopt='path-exclude=/usr/share/doc/*' --dpkgopt='path-exclude=/usr/share/man/*/*' --dpkgopt='path-exclude=/usr/share/locale/*' \
   --include="systemd,systemd-sysv,dbus,iproute2,procps,ca-certificates,nginx-light,busybox,curl$more" \
   "$codename" "$root" "$work/sources"
 
