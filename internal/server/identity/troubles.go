@@ -78,7 +78,9 @@ func (s *Manager) cutOffAlerts(f *loop.Fleet, sc scope.Scope) (alerts []api.Aler
 		h := f.Hosts.Host(id)
 		reg, last := h.Registration(), &h.Status().Report
 		unannounced := last.Boot != "" && last.Going != wire.GoingOff && last.Going != wire.GoingDown
-		if reg.TimedOut() && unannounced && h.In(sc) && wall.Sub(reg.Revoked) < cutOffShown {
+		// A restored server does not know whether they have returned since the backup.
+		recent := wall.Sub(reg.Revoked) < cutOffShown || wall.Sub(s.lastRestore.At) < cutOffShown
+		if reg.TimedOut() && unannounced && h.In(sc) && recent {
 			vanished[reg.Token] = append(vanished[reg.Token], h)
 		}
 	}
