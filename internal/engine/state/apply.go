@@ -348,7 +348,7 @@ func (s *State) applyCommand(c Command, rec Record) error {
 	case Start:
 		return s.applyStart(c, rec)
 	case Release:
-		return s.applyRelease(c)
+		return s.applyRelease(c, rec.Version)
 	case Accept, WithdrawAcceptance:
 		return s.applyAcceptance(c, rec.At)
 	case Allow:

@@ -37,10 +37,13 @@ func (h *Host) UntriedUndos(r *rollout.Rollout) []packages.Release {
 	return without(due, func(release packages.Release) bool { return slices.Contains(h.FailedRevert.Sources, release.Source()) })
 }
 
-// forgetOverwritten takes the updates from an install that later versions have replaced. Their failed undo
-// is forgotten, so they would otherwise count as untried.
-func (h *Host) forgetOverwritten(r *rollout.Rollout, x Install, installed []packages.Release) Install {
-	x.Pick = one(x.Pick.In(r.AllSets()).Without(func(e packages.Entry) bool { return hasSource(installed, e.Release.Source()) }))
+// forgetOverwritten takes the reverted updates from an install that later versions have replaced. Their failed undo
+// is forgotten, so they would otherwise count as untried. whole is set if all updates of the install are reverted.
+func (h *Host) forgetOverwritten(r *rollout.Rollout, x Install, installed []packages.Release, whole bool) Install {
+	x.Pick = one(x.Pick.In(r.AllSets()).Without(func(e packages.Entry) bool {
+		reverted := whole || h.Withdraws(r, e.Release)
+		return reverted && hasSource(installed, e.Release.Source())
+	}))
 	h.setInstall(x)
 	return x
 }

@@ -39,8 +39,11 @@ func (h *Host) RevertFailed() bool {
 	return h.FailedRevert != nil || h.Phase == rollout.Failed && h.Strikes > 0 && (h.Act != nil && h.Act.WayBack || strings.HasPrefix(h.Reason, RevertFailure))
 }
 
-func (s *State) applyRelease(c Command) error {
+func (s *State) applyRelease(c Command, version int) error {
 	h := s.host(c.Host)
+	if version >= separateUndosVersion {
+		s.uncountFailedUndo(c.Host, h)
+	}
 	forRevert := h.FailedRevert != nil // the operator then asks for that revert, not for an update that is proven bad
 	h.Quarantine, h.Strikes, h.FailedRevert, h.Retried = nil, 0, nil, nil
 	h.Rejected = without(h.Rejected, func(x Rejection) bool {

@@ -107,7 +107,7 @@ func (m *updateMove) dropOverwritten(id fleet.HostID, h *Host, installed []packa
 			continue
 		}
 		if m.rec.Version >= separateUndosVersion && h.FailedUndoIn(r) {
-			x = h.forgetOverwritten(r, x, installed)
+			x = h.forgetOverwritten(r, x, installed, whole)
 		}
 		due := h.WithdrawnOf(r, x.Pick)
 		if whole {

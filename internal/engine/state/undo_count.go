@@ -31,3 +31,18 @@ func (m *updateMove) endUndo(id fleet.HostID, h *Host) {
 func (m *updateMove) revertFailed() bool {
 	return m.To == rollout.Failed || m.Code == reason.RevertFailed
 }
+
+// uncountFailedUndo takes a host from the failures if its release makes it try the undo again. It counts when that ends.
+func (s *State) uncountFailedUndo(id fleet.HostID, h *Host) {
+	if h.FailedRevert == nil {
+		return
+	}
+	r := s.rollouts[h.FailedRevert.Rollout]
+	if r == nil {
+		return
+	}
+	_, queued := r.Undoing[id]
+	if queued && h.SkipsRevert(r) {
+		r.Undo.Failed = max(0, r.Undo.Failed-1)
+	}
+}
