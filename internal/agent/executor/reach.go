@@ -46,8 +46,11 @@ var _ PortChecks = (*probe.Host)(nil)
 // takenPort returns converge.Fault.Taken. It may run beside Step, given a copy of the journal.
 func (h *Executor) takenPort(j *converge.Journal, symptom verdict.Symptom) string {
 	checks, able := h.hands.checks.(PortChecks)
+	if !able || !mayLackPort(symptom) {
+		return ""
+	}
 	c, _ := h.comparisonFor(j.OrderedAction) // compareWith reports a damaged file
-	if !able || c == nil || !mayLackPort(symptom) {
+	if c == nil {
 		return ""
 	}
 	taken, err := checks.Taken(c.Snapshot, symptom.Unit)

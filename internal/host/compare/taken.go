@@ -96,15 +96,27 @@ func (h *Host) holderOf(p port, services []string) (string, error) {
 	}
 	// A service that keeps exiting may have opened or closed a socket since the first reading.
 	second, err := h.socketsAt(p)
-	for _, s := range second {
-		if isPerson(s.UID) && !own[s.Inode] && slices.Contains(first, s) && !isAccepted(s, running) {
-			return fmt.Sprintf("user %d", s.UID), nil
-		}
+	if uid, found := outsiderIn(first, second, own, running); found {
+		return fmt.Sprintf("user %d", uid), nil
 	}
-	if unlisted := len(first)+len(second) == 0; unlisted && !running && p.isBound() {
+	unlisted := len(first)+len(second) == 0
+	if unlisted && !running && p.isBound() {
 		return "a socket that does not listen", nil
 	}
 	return "", err
+}
+
+// outsiderIn returns the user of a socket that is in both readings, and is none of the service's own.
+// It compares inodes, because the socket's owner can change its state and queue.
+func outsiderIn(first, second []procnet.Socket, own map[string]bool, serviceRuns bool) (uid uint32, found bool) {
+	for _, s := range second {
+		lasts := slices.ContainsFunc(first, func(earlier procnet.Socket) bool { return earlier.Inode == s.Inode })
+		ofService := own[s.Inode] || isAccepted(s, serviceRuns)
+		if isPerson(s.UID) && lasts && !ofService {
+			return s.UID, true
+		}
+	}
+	return 0, false
 }
 
 // isAccepted reports whether a socket may be a connection that a running service has handed to another process.

@@ -7,6 +7,8 @@ import (
 	"testing"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/afloat-project/afloat/internal/host/procnet"
 )
 
 func TestTaken(t *testing.T) {
@@ -48,6 +50,21 @@ func TestTaken(t *testing.T) {
 		}
 		if got, err := h.Taken(c.before, "shop.service"); got != c.want || err != nil {
 			t.Errorf("%s: got %q, %v, want %q", name, got, err, c.want)
+		}
+	}
+}
+
+func TestAHolderIsKnownByItsInode(t *testing.T) {
+	first := []procnet.Socket{{State: procnet.Listening, UID: 1001, Inode: "5"}}
+	for name, c := range map[string]struct {
+		second procnet.Socket
+		want   bool
+	}{
+		"its queue has grown": {procnet.Socket{State: procnet.Listening, UID: 1001, Inode: "5", Received: 3}, true},
+		"another socket":      {procnet.Socket{State: procnet.Listening, UID: 1001, Inode: "6"}, false},
+	} {
+		if _, found := outsiderIn(first, []procnet.Socket{c.second}, nil, false); found != c.want {
+			t.Errorf("%s: found is %t", name, found)
 		}
 	}
 }
