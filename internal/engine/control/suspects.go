@@ -128,7 +128,7 @@ func changesKernel(s *state.State, h *state.Host, p state.Place, report *wire.Re
 		}
 		// A later kernel may be pending while this one runs, or may have come with a later update.
 		brought, running := packages.KernelIn(entry.Package), report.Kernel.Release
-		superseded := brought != "" && kernel.Flavour(brought) == kernel.Flavour(running) && kernel.Later(running, brought)
+		superseded := kernel.Supersedes(running, brought)
 		runs := (report.Pending.Kernel == "" && !superseded) || brought == running
 		return (ownsBoot && runs) || p.Phase.Acting()
 	})

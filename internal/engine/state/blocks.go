@@ -157,8 +157,9 @@ func (blocks blockTable) blockUpdates(releases []packages.Release, bad Bad) {
 func (blocks blockTable) blockReverted(r *rollout.Rollout, bad Bad, judged bool, version int) {
 	bad.Presumed = true
 	kernelCrashed := judged && version >= partsVersion && slices.ContainsFunc(r.Crashed[r.Pardoned:], gate.Crash.Signed)
+	weighsCrashes := kernelCrashed && version >= crashBlocksVersion
 	calmUntil := bad.At
-	if kernelCrashed && version >= crashBlocksVersion { // the time for which crashes have held the rollout proves nothing
+	if weighsCrashes { // the time for which crashes have held the rollout proves nothing
 		calmUntil = r.Crashed[r.Pardoned].At
 	}
 	suspects := slices.DeleteFunc(r.UsedReleases(), func(release packages.Release) bool {
@@ -167,7 +168,7 @@ func (blocks blockTable) blockReverted(r *rollout.Rollout, bad Bad, judged bool,
 	if code := kernelCode(r, suspects); kernelCrashed && len(code) > 0 {
 		suspects = code
 	}
-	if kernelCrashed && version >= crashBlocksVersion {
+	if weighsCrashes {
 		unbooted := blocks.s.unbooted(r)
 		suspects = slices.DeleteFunc(suspects, func(release packages.Release) bool { return slices.Contains(unbooted, release) })
 	}

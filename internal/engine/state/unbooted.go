@@ -38,6 +38,5 @@ func (s *State) unbooted(r *rollout.Rollout) []packages.Release {
 
 // bootsInstead reports whether a host with two packages boots the kernel of the first in place of that of the second.
 func bootsInstead(newer, older packages.Package) bool {
-	a, b := packages.KernelIn(newer), packages.KernelIn(older)
-	return a != "" && b != "" && kernel.Flavour(a) == kernel.Flavour(b) && kernel.Later(a, b)
+	return kernel.Supersedes(packages.KernelIn(newer), packages.KernelIn(older))
 }

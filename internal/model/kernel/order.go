@@ -49,6 +49,14 @@ func Later(a, b string) bool {
 	return deb.Compare(debRelease(a), debRelease(b)) > 0
 }
 
+// Supersedes reports whether release a is a newer kernel of the same flavour as b. It is false if either is "".
+func Supersedes(a, b string) bool {
+	if a == "" || b == "" {
+		return false
+	}
+	return Flavour(a) == Flavour(b) && Later(a, b)
+}
+
 // NewerThan reports whether the kernel is newer than name, which is a release or a package version.
 func (id ID) NewerThan(name string) bool {
 	if suffix := rpmSuffix().FindString(id.Release); suffix != "" {

@@ -59,7 +59,7 @@ func LatestKernel(release string, pkgs []Package) string {
 
 // LaterKernel returns other if that is a newer kernel of the same flavour, or else release. other may be "".
 func LaterKernel(release, other string) string {
-	if other != "" && kernel.Flavour(other) == kernel.Flavour(release) && kernel.Later(other, release) {
+	if kernel.Supersedes(other, release) {
 		return other
 	}
 	return release
