@@ -15,7 +15,8 @@ mmdebstrap --quiet --mode=root --variant=minbase --format=directory \
   --include="systemd,systemd-sysv,dbus,iproute2,procps,ca-certificates,nginx-light,busybox,curl$more" \
   "$codename" "$root" "$work/sources"
 
-put() { mkdir -p "$(dirname "$root$1")" && cat >"$root$1"; }
+# A package may have left a link, as systemd-resolved does for resolv.conf. Writing through it would leave the image.
+put() { mkdir -p "$(dirname "$root$1")" && rm -f "$root$1" && cat >"$root$1"; }
 
 rm -f "$root"/etc/apt/sources.list.d/* "$root/etc/hostname"
 : | put /etc/apt/sources.list
