@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"maps"
 	"reflect"
 	"slices"
@@ -146,14 +147,36 @@ func (l *ledger) observePackages(i int) {
 	}
 }
 
-// neededSince returns the first offer after the last lasting fix. An installation that leaves a newer
-// security update pending does not end the need.
-func (p *packageAccount) neededSince() time.Time {
-	fixed := baseVersion
+// neededSince returns when a host was first offered a version after its last lasting fix. An installation that leaves
+// a newer security update pending does not end the need, but dates it from the first offer of that to any host.
+func (l *ledger) neededSince(a *account, name string) time.Time {
+	p, fixed := a.packages[name], baseVersion
 	if n := len(p.fixes); n > 0 {
 		fixed = p.fixes[n-1].version
 	}
-	return p.offers[slices.IndexFunc(p.offers, func(o offer) bool { return newer(o.version, fixed) })].at
+	since := p.firstOfferAfter(fixed)
+	if !newer(p.installed, fixed) {
+		return since
+	}
+	var appeared time.Time
+	for _, other := range l.accounts {
+		if at := other.packages[name].firstOfferAfter(p.installed); !at.IsZero() {
+			appeared = earlier(cmp.Or(appeared, at), at)
+		}
+	}
+	return later(since, appeared)
+}
+
+// firstOfferAfter returns the zero time if no newer version was offered. The account may be nil.
+func (p *packageAccount) firstOfferAfter(version string) time.Time {
+	if p == nil {
+		return time.Time{}
+	}
+	i := slices.IndexFunc(p.offers, func(o offer) bool { return newer(o.version, version) })
+	if i < 0 {
+		return time.Time{}
+	}
+	return p.offers[i].at
 }
 
 // patched returns how many of the first CVEs the host's live patch fixes.
@@ -204,7 +227,7 @@ func (l *ledger) lacks(i int, taken func(*host, packages.Update) bool) (all []la
 	a := l.accounts[i]
 	for _, u := range a.pending {
 		if u.Security {
-			all = append(all, lack{"update", u.Name, "unrated", a.packages[u.Name].neededSince()})
+			all = append(all, lack{"update", u.Name, "unrated", l.neededSince(a, u.Name)})
 		} else if !a.unlisted && taken(l.hosts[i], u) {
 			all = append(all, lack{kind: "update", subject: u.Name})
 		}

@@ -274,8 +274,7 @@ func (m *memo[K, V]) put(key K, result V, from ...Needs) {
 }
 
 // need makes next the member's needs. Fixes that are gone end as intervals of the given kind.
-// ran is when the host first ran its live patch: one that it loads again is no patch for what it lacked since.
-func (r *Recorder) need(slot int, m *Member, next Needs, kind Kind, ran int64) {
+func (r *Recorder) need(slot int, m *Member, next Needs, kind Kind, known dates) {
 	step := [2]Needs{m.needs, next}
 	if r.changes.results[step] == nil {
 		r.changes.put(step, newChange(m.needs, next), m.needs, next)
@@ -291,10 +290,14 @@ func (r *Recorder) need(slot int, m *Member, next Needs, kind Kind, ran int64) {
 			batches = append(batches, batch{s.kept, b.since, b.from})
 		}
 		for _, p := range c.inherit(s, taken) {
-			batches = append(batches, batch{p, b.since, r.now})
+			heirs, superseded := known.redate(batch{p, b.since, r.now}, s.rerated)
+			batches = append(batches, heirs...)
+			if superseded != nil { // an undo restores their age
+				receipts = append(receipts, receipt{superseded, uint32(b.since), uint32(b.from), uint32(r.now), withdrawn})
+			}
 		}
 		gone, regained := r.separate(m, s.gone)
-		if gone != nil && kind == Patched && gone.live && b.since >= ran {
+		if gone != nil && kind == Patched && gone.live && b.since >= known.ran {
 			gone, regained = nil, append(regained, gone)
 		}
 		if gone != nil {

@@ -300,7 +300,7 @@ func (o *Observer) observeNeeds(f Fleet, h *inventory.HostStatus, d *state.Host,
 		}
 		found.evidence = m.Evidence // only its list is missing, because lists are not stored
 	}
-	o.setNeeds(h.ID, found.needs, found.evidence, ran)
+	o.setNeeds(h.ID, found.needs, found.evidence, dates{ran, f.Inventory.Updates.Dated(runs.list)})
 	last.software = hash
 }
 

@@ -190,7 +190,7 @@ func (r *Recorder) Leave(id fleet.HostID) {
 	r.SetDebt(id, 0, 0)
 	r.SetUnknown(id, false)
 	m := r.edit(slot)
-	r.need(slot, m, Needs{}, Needed, Open)
+	r.need(slot, m, Needs{}, Needed, dates{ran: Open})
 	m.Until, m.receipts, m.patches = r.now, nil, nil
 	delete(r.slots, id)
 }
@@ -217,11 +217,10 @@ func (m *Member) downtime(slot int, until int64) Interval {
 // fix that is no longer needed counts as received only if the evidence changed: otherwise only
 // the server's data did.
 func (r *Recorder) SetNeeds(id fleet.HostID, needs Needs, evidence uint32) {
-	r.setNeeds(id, needs, evidence, Open)
+	r.setNeeds(id, needs, evidence, dates{ran: Open})
 }
 
-// setNeeds takes ran as need does.
-func (r *Recorder) setNeeds(id fleet.HostID, needs Needs, evidence uint32, ran int64) {
+func (r *Recorder) setNeeds(id fleet.HostID, needs Needs, evidence uint32, when dates) {
 	slot, known := r.slots[id]
 	if !known || r.members[slot].needs == needs && r.members[slot].Evidence == evidence {
 		return
@@ -231,7 +230,7 @@ func (r *Recorder) setNeeds(id fleet.HostID, needs Needs, evidence uint32, ran i
 		kind = Needed
 	}
 	m.Evidence = evidence
-	r.need(slot, m, needs, kind, ran)
+	r.need(slot, m, needs, kind, when)
 }
 
 // SetDebt records since when a member owes a reboot, and its deadline. 0 means none.
