@@ -320,6 +320,7 @@ func (t *turn) inDoubt(r *rollout.Rollout) bool {
 
 // clearRecovered ends a hold for hosts that went down if only the policy's checks or a site failed, with and
 // without the update, and pass again. The fault was then one of something that those checks depend on.
+// The repair of a host that a revert has broken ends it too, because that host ran the change well.
 func (t *turn) clearRecovered() {
 	if !anyRollout(t.State, func(r *rollout.Rollout) bool { return r.Hold.Rule == gate.RuleDown }) {
 		return
@@ -331,7 +332,8 @@ func (t *turn) clearRecovered() {
 			})
 			seen := t.Inventory.Host(down.Host)
 			healthUnknown := seen == nil || isMinimal(&seen.Report)
-			return !byChecks || healthUnknown || eligible.StillDown(seen, t.State.Decided(down.Host))
+			endsWithRepair := byChecks || slices.Contains(r.DownByRevert, down.Host)
+			return !endsWithRepair || healthUnknown || eligible.StillDown(seen, t.State.Decided(down.Host))
 		}
 		if r.Hold.Rule == gate.RuleDown && r.Phase.Open() && !slices.ContainsFunc(r.UnacceptedDown(), lasts) {
 			t.change(r, rollout.Change{Phase: r.Phase, OverriddenRules: []gate.Rule{gate.RuleDown}})

@@ -2,6 +2,7 @@ package gate
 
 import (
 	"fmt"
+	"slices"
 
 	"github.com/afloat-project/afloat/internal/engine/policy"
 	"github.com/afloat-project/afloat/internal/model/fleet"
@@ -13,7 +14,11 @@ func hostDown(_ policy.Gate, f Facts) *Finding {
 	if len(f.Down) == 0 {
 		return nil
 	}
-	return &Finding{Level: LevelHold, Text: fmt.Sprintf("%s went down with the change: %s", Some(hostsOfFailures(f.Down), f.Name), f.Down[0].Reason),
+	hosts, cause := hostsOfFailures(f.Down), "revert"
+	if slices.ContainsFunc(hosts, func(id fleet.HostID) bool { return !slices.Contains(f.DownByRevert, id) }) {
+		cause = "change"
+	}
+	return &Finding{Level: LevelHold, Text: fmt.Sprintf("%s went down with the %s: %s", Some(hosts, f.Name), cause, f.Down[0].Reason),
 		Detail: "other hosts may have the same fault; check them before you resume"}
 }
 

@@ -43,8 +43,9 @@ type Facts struct {
 	// Updated counts the other hosts that have it.
 	Unhealthy []Failure
 	Updated   int
-	// Down are the hosts that the change has left broken.
-	Down []Failure
+	// Down are the hosts that the change has left broken. DownByRevert includes those of them that broke when it was reverted.
+	Down         []Failure
+	DownByRevert []fleet.HostID
 	// Evidence is what the e-values rest on, nil when nobody runs the patch yet.
 	Evidence *Evidence
 	// Boots are the boots that nobody explained, nil when there were none, and

@@ -159,7 +159,7 @@ var StopRules = []StopRule{
 	{Name: "host-down", Rule: RuleDown, judge: plain(hostDown),
 		Trigger: "A host was healthy before the change and [is broken afterwards](services.md#a-host-that-stays-broken), and undoing the change is impossible or did not help. It applies to every kind of change, even if the fault is the host's own.",
 		Hold:    "The first host, regardless of `waves.failures`.",
-		Clear:   "Repair the host, which then returns to rotation by itself. Check the other hosts for the same fault, and run `afloat rollout resume`."},
+		Clear:   "Repair the host, which then returns to rotation by itself. Check the other hosts for the same fault, and run `afloat rollout resume`. If a revert has broken the host, its repair is enough."},
 	{Name: "update-unhealthy", Rule: RuleUnhealthy, judge: plain(unhealthy),
 		Trigger: "A host failed a health check during or after a package update, or with a live patch from a feed: a probe, a failed unit, a core dump, or a kernel that did not boot. " +
 			"An agent that can [find the update at fault](../explanation/updates.md) holds nothing: only that update is blocked.",

@@ -462,7 +462,7 @@ func (r *Rollout) Facts(now time.Time) gate.Facts {
 	if accepted := r.OverriddenAt[gate.RuleUnhealthy]; accepted < len(r.Unhealthy) {
 		f.Unhealthy, f.Updated = r.Unhealthy[accepted:], r.updated()
 	}
-	f.Down = r.UnacceptedDown()
+	f.Down, f.DownByRevert = r.UnacceptedDown(), r.DownByRevert
 	// A host may crash while it loads the patch, before it counts as exposed.
 	f.Exposed = max(f.Exposed, len(f.Crashed))
 	if f.Exposed > 0 {
