@@ -28,7 +28,7 @@ func (h *host) watch(s *shard, now time.Duration) (changed bool) {
 	w, u := &h.pkgs.watch, h.j.Update
 	before := w.Watch
 	if u != nil && !u.Active() && u.Nonce != w.After {
-		*w = hostWatch{Watch: w.Follow(u, h.pkgs.planOf), since: now, looked: now}
+		*w = hostWatch{Watch: w.Follow(&h.j, h.clock(now), h.pkgs.planOf), since: now, looked: now}
 	}
 	switch {
 	case u == nil:

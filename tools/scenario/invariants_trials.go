@@ -26,7 +26,7 @@ type exposure struct {
 	began, fails, ended time.Time
 	// late is set if the hosts after this one need not wait for its failure.
 	late bool
-	// spoiled is set if a disturbance or a crash of the host could explain the failure too.
+	// spoiled is set if a disturbance, a crash of the host or an earlier bad version could explain the failure too.
 	spoiled bool
 	// void is set if it proves nothing: it ended before the agent had reported its late failure, another update failed
 	// first, or a disturbance has spoiled a later try on the same host, whose count then starts again.
@@ -51,12 +51,28 @@ func (a *auditor) endTrial(c sim.PackageChange) {
 	for _, t := range r.trials {
 		if t.host == c.Host && t.ended.IsZero() {
 			t.ended, t.spoiled = c.At, later(a.truth[c.Host].disturbedUntil, a.truth[c.Host].crashed).After(t.began) || a.truth[c.Host].brokenByUndo.Equal(c.At)
+			t.spoiled = t.spoiled || a.struckByEarlier(t)
 			t.void = t.fails.After(t.began) && c.At.Sub(t.fails) < seenWithin && a.truth[c.Host].troubled.Before(t.fails)
 			for _, earlier := range r.trials {
 				earlier.void = earlier.void || t.spoiled && earlier.host == c.Host
 			}
 		}
 	}
+}
+
+// struckByEarlier reports whether a bad version of an earlier order broke the host during a trial that has just ended.
+// The undo has then not helped, so the host cannot know that the trial's own version was bad too.
+func (a *auditor) struckByEarlier(t *exposure) bool {
+	strikes := func(earlier *exposure) bool {
+		stays := earlier.host == t.host && earlier.began.Before(t.began) && earlier.order != t.order && earlier.ended.IsZero()
+		return stays && !earlier.fails.Before(t.began) && earlier.failedBy(t.ended.Add(curedAfter))
+	}
+	for _, r := range a.releases {
+		if slices.ContainsFunc(r.trials, strikes) {
+			return true
+		}
+	}
+	return false
 }
 
 // beginTrial judges the installation of a bad version. Proof takes two failures, and the first hosts of

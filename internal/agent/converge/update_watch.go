@@ -1,6 +1,7 @@
 package converge
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
@@ -114,6 +115,24 @@ func Suspects(sets []InstalledSet, planOf func(InstalledSet) *Plan, f Fault) []p
 		firsts = append(firsts, pkgs[:min(len(pkgs), 1)]...)
 	}
 	return firsts
+}
+
+// EarlierTrouble returns a service's failure that has outlasted the undo of the last order, as a trouble of the earlier
+// updates in their watch period. One of those may have struck late, and a host that stays drained makes no looks.
+func (j *Journal) EarlierTrouble(now time.Duration, planOf func(InstalledSet) *Plan) (t Trouble, found bool) {
+	u := j.Update
+	if u.Search == nil || IsLocal(u.Nonce) {
+		return t, false
+	}
+	e := u.Search.Verdict.Evidence
+	ofService := e.Symptom.Unit != "" && !e.Symptom.Code.OfCheck() && !e.Symptom.Code.Outside()
+	earlier := slices.DeleteFunc(j.Watched(now), func(set InstalledSet) bool { return set.Nonce == u.Nonce })
+	if !e.Persisted || !ofService || len(earlier) == 0 {
+		return t, false
+	}
+	t = Trouble{Nonce: earlier[len(earlier)-1].Nonce, Detail: cmp.Or(u.Broke, u.Cause), Fault: Fault{Symptom: e.Symptom, Stopped: u.Failed()}}
+	t.Suspects = Suspects(earlier, planOf, t.Fault)
+	return t, len(t.Suspects) > 0
 }
 
 // Troubles returns Report.Troubles. Those that may be an update's fault come first, and each kind is oldest first.

@@ -60,6 +60,9 @@ func (w Watch) AfterLook(l Look, s Settings) Watch {
 			return !w.seen.of(t.Fault.Symptom).Lasts(true) || !hasSet(l.Sets, t.Nonce)
 		})
 	}
+	if !l.Partial && !w.reviewed && len(w.Unexplained()) > 0 {
+		troubles, w.reviewed = l.reviewed(troubles, found), true
+	}
 	for i, o := range found {
 		counts := i < len(l.Certain) || w.seen.of(o.Symptom).Lasts(false)
 		justUnexplained := len(unexplained(troubles)) > len(w.Unexplained())
@@ -163,6 +166,21 @@ func (l Look) newTrouble(symptom verdict.Symptom, found []verdict.Observation) c
 		return t.AsUnexplained()
 	}
 	return t
+}
+
+// reviewed returns the troubles with suspects for the unexplained ones, if an earlier update in its watch period has any.
+// The checks of an order compare a failure only with the updates of that order.
+func (l Look) reviewed(troubles []converge.Trouble, found []verdict.Observation) []converge.Trouble {
+	for i, t := range troubles {
+		stillFails := slices.ContainsFunc(found, func(o verdict.Observation) bool { return keyOf(o.Symptom) == keyOf(t.Fault.Symptom) })
+		if t.Fault.Symptom.Code != verdict.Unexplained || !stillFails || len(l.Sets) < 2 {
+			continue
+		}
+		if again := l.newTrouble(t.Fault.Symptom, found); len(again.Suspects) > 0 {
+			troubles[i] = again
+		}
+	}
+	return troubles
 }
 
 // mayHaveQuit reports whether a stop may be the update's doing after all. A new version may exit without

@@ -31,3 +31,27 @@ func TestAnUnexplainedFailureExcusesTheChecksUntilItEnds(t *testing.T) {
 		t.Errorf("once only the check fails: %+v", got)
 	}
 }
+
+func TestAnEarlierUpdateMayExplainWhatAnOrderCannot(t *testing.T) {
+	for name, c := range map[string]struct {
+		unrelated []string
+		want      verdict.Code
+	}{
+		"the service uses it": {[]string{"later"}, verdict.UnitFailed},
+		"it uses neither":     {[]string{"later", "earlier"}, verdict.Unexplained},
+	} {
+		found := converge.Trouble{Nonce: "later", Fault: converge.Fault{Symptom: failed[0].Symptom}}
+		w := Watch{After: "later", Troubles: []converge.Trouble{found.AsUnexplained()}}
+		l, asked := Look{Sets: []converge.InstalledSet{{Nonce: "earlier"}, {Nonce: "later"}}, Symptoms: failed}, 0
+		l.FaultOf = func(verdict.Symptom) converge.Fault { asked++; return converge.Fault{Unrelated: c.unrelated} }
+		l.PlanOf = func(set converge.InstalledSet) *converge.Plan {
+			return &converge.Plan{Units: []converge.PlanUnit{{Packages: []packages.Package{{Name: set.Nonce}}}}}
+		}
+		for range 3 {
+			w = w.AfterLook(l, joined)
+		}
+		if len(w.Troubles) != 1 || w.Troubles[0].Fault.Symptom.Code != c.want || asked != 1 {
+			t.Errorf("%s: after %d inquiries: %+v", name, asked, w.Troubles)
+		}
+	}
+}

@@ -22,11 +22,14 @@ type Watch struct {
 	seen sightings
 	// waits is set while a lone host's checks fail, and do not count yet.
 	waits bool
+	// reviewed is set once a look has compared the unexplained troubles with all watched updates.
+	reviewed bool
 }
 
-// Follow returns the watch once a package order has ended. An undo has tested the troubles whose
-// suspects it has taken back, so those have to show again.
-func (w Watch) Follow(u *converge.Update, planOf func(converge.InstalledSet) *converge.Plan) Watch {
+// Follow returns the watch once the journal's package order has ended. An undo has tested the troubles whose
+// suspects it has taken back, so those have to show again. now is CLOCK_BOOTTIME.
+func (w Watch) Follow(j *converge.Journal, now time.Duration, planOf func(converge.InstalledSet) *converge.Plan) Watch {
+	u := j.Update
 	var undone []packages.Package
 	for _, work := range u.Undoes {
 		if plan := planOf(work.Of); plan != nil {
@@ -38,6 +41,9 @@ func (w Watch) Follow(u *converge.Update, planOf func(converge.InstalledSet) *co
 	})
 	if !u.Undo {
 		troubles = append(troubles, u.Outside...)
+	}
+	if t, found := j.EarlierTrouble(now, planOf); found && !stands(troubles, t.Fault.Symptom) {
+		troubles = append(troubles, t)
 	}
 	return Watch{After: u.Nonce, Lasting: w.Lasting || u.Watch > 0, Troubles: troubles}
 }
@@ -137,5 +143,5 @@ func (w Watch) SameTroubles(other Watch) bool {
 
 // Same reports whether two watches also remember the same looks.
 func (w Watch) Same(other Watch) bool {
-	return w.SameTroubles(other) && w.waits == other.waits && maps.Equal(w.seen, other.seen)
+	return w.SameTroubles(other) && w.waits == other.waits && w.reviewed == other.reviewed && maps.Equal(w.seen, other.seen)
 }

@@ -82,7 +82,7 @@ func (h *Executor) watchUpdate(ctx context.Context) {
 	default:
 	}
 	if j.Update != nil && !j.Update.Active() && j.Update.Nonce != w.After {
-		next := watchState{Watch: w.Follow(j.Update, h.hands.Packages.PlanOf), Since: time.Now()}
+		next := watchState{Watch: w.Follow(&j, now, h.hands.Packages.PlanOf), Since: time.Now()}
 		next.Lost, next.Failing = next.troubledListeners(w.Lost), next.troubledSignals(w.Failing)
 		h.storeWatch(next)
 	}

@@ -154,7 +154,7 @@ func (t *turn) outlastsUndo(r *rollout.Rollout, q *rollout.Inquiry, x reporter) 
 }
 
 // warranted returns since when a trouble calls for an undo, or the zero time. After its own soak, one host only reports,
-// unless it is the only one with the update. It holds an unfinished rollout for no longer than the watch period.
+// unless it is down or the only one with the update. It holds an unfinished rollout for no longer than the watch period.
 func (t *turn) warranted(r *rollout.Rollout, x reporter, suspects []packages.Release, second time.Time) time.Time {
 	aloneOrAgain := slices.ContainsFunc(suspects, func(release packages.Release) bool {
 		record := t.State.Updates.Of(release)
@@ -163,8 +163,9 @@ func (t *turn) warranted(r *rollout.Rollout, x reporter, suspects []packages.Rel
 	if second.IsZero() {
 		second = t.reportElsewhere(r, suspects)
 	}
+	outOfService := x.seen.Report.Down.Symptom != "" // an undo costs no capacity
 	switch {
-	case x.Early || x.Final || aloneOrAgain:
+	case x.Early || x.Final || aloneOrAgain || outOfService:
 		return x.Since
 	case !second.IsZero():
 		return state.Later(x.Since, second)
