@@ -84,7 +84,7 @@ afloat-agent status | grep "running old code.*container $(docker ps --quiet --fi
 		bad:   repack{name: "runc"},
 		works: "systemctl is-active docker.socket",
 		want:  allKept,
-		after: `[ "$(systemctl show --value --property=InactiveExitTimestampMonotonic docker)" = 0 ]; [ ! -e /var/lib/containers/storage ]`,
+		after: `[ "$(systemctl show --value --property=InactiveExitTimestampMonotonic docker)" = 0 ]; [ "$(ls /var/lib/containers/storage)" = tmp ]`, // Podman has not run
 	}, {
 		name:  "podman-health-check",
 		setup: "idle podman store" + health,
