@@ -103,7 +103,8 @@ usermod -e '' ops; rm /etc/nologin; sed -i 's/^#%sudo/%sudo/' /etc/sudoers`)
 	}
 	adopted := regression{name: "adopted-check", want: undoneAndBlocked, packages: []string{"unzip"}, bad: repack{"unzip", "echo 'exit 2' >usr/bin/unzip"},
 		works: "unzip -v", names: []string{"nrpe-unzip"},
-		setup: `mkdir -p /etc/nagios; printf 'nrpe_user=nobody\ncommand[unzip]=[ $(id -un) = nobody ] && unzip -v\n' >/etc/nagios/nrpe.cfg`,
+		setup: `mkdir -p /etc/nagios; printf 'nrpe_user=nobody\ncommand[unzip]=[ $(id -un) = nobody ] && unzip -v\n' >/etc/nagios/nrpe.cfg
+echo 'verify-within: 40s' >>/etc/afloat/agent.yaml # a user's own check has all of it, in each trial`,
 		play: func(r *regressionRun) {
 			r.offer(r.c.bad, r.c.good)
 			r.everywhere(`afloat-agent update --dry-run --refresh 2>&1 | grep 'afloat-agent adopt-check' | sh; [ -x /etc/afloat/probes.d/nrpe-unzip ]`)
