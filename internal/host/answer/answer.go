@@ -114,6 +114,10 @@ func (s *survey) read(ctx context.Context, q signals.Query, r signals.Reading, r
 		text, _ := json.Marshal(baseline{Full: got.full, Behind: requests[i].behind.units()}) // these types always encode
 		r.Target = string(text)
 	}
+	atLimit := got.state == signals.Fails && got.dropped && s.isFull(ctx, requests[i], requests, limit)
+	if atLimit {
+		got.state = signals.NotReady
+	}
 	doesLess := got.state == signals.Works && before.Full && !got.full
 	if doesLess {
 		got.state = signals.Fails
@@ -127,6 +131,6 @@ func (s *survey) read(ctx context.Context, q signals.Query, r signals.Reading, r
 	}
 	r = r.With(got.state, strings.ToValidUTF8(got.detail, "?"))
 	r.Relayed = got.relayed && got.state != signals.Works
-	r.Overloaded = got.state == signals.NotReady && s.isOverloaded(requests[i], got, requests)
+	r.Overloaded = got.state == signals.NotReady && (atLimit || s.isOverloaded(requests[i], got, requests))
 	return r
 }

@@ -1,9 +1,13 @@
 package answer
 
 import (
+	"context"
 	"slices"
+	"time"
 
 	"github.com/afloat-project/afloat/internal/host/procnet"
+	"github.com/afloat-project/afloat/internal/model/signals"
+	"github.com/afloat-project/afloat/internal/model/software"
 )
 
 // Clients can keep every worker of a service busy. Its answers then say nothing about an update.
@@ -27,4 +31,44 @@ func (s *survey) hasClients(all []request) (found bool) {
 		return !found
 	})
 	return found
+}
+
+// The least numbers of open connections at which a server may be at its limit. Exim allows 20 by default, and a worker
+// of nginx 512, of which a proxied request takes two.
+const fullServer, fullWebServer = 16, 250
+
+// isFull reports whether a service has so many connections that it may close a new one for that reason. One limit may
+// cover all its ports, so those count too, unless they still answer. A broken handshake leaves no connection open.
+func (s *survey) isFull(ctx context.Context, r request, all []request, limit time.Duration) bool {
+	enough, total := fullServer, 0
+	if r.Protocol == software.HTTP || r.isHandshake() {
+		enough = fullWebServer
+	}
+	for port, open := range s.connectionsOf(r.holder.unit) {
+		i := slices.IndexFunc(all, func(other request) bool {
+			return other.holder.unit == r.holder.unit && other.Network == "tcp" && other.Address.Port() == port
+		})
+		canAsk := i >= 0 && port != r.Address.Port()
+		if !canAsk || all[i].make(ctx, limit).state != signals.Works {
+			total += open
+		}
+	}
+	return total >= enough
+}
+
+// connectionsOf counts the open connections to each TCP port of a service.
+func (s *survey) connectionsOf(unit string) map[uint16]int {
+	ports, open := map[uint16]bool{}, map[uint16]int{}
+	for inode, h := range s.holders {
+		if b := s.bound[inode]; h.unit == unit && b.Network == "tcp" {
+			ports[b.Address.Port()] = true
+		}
+	}
+	_ = procnet.Each(s.root, "tcp", func(c procnet.Socket) bool { // without the table, the answer counts
+		if c.State == procnet.Established && ports[c.Local.Port()] {
+			open[c.Local.Port()]++
+		}
+		return true
+	})
+	return open
 }

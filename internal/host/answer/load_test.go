@@ -1,9 +1,12 @@
 package answer
 
 import (
+	"fmt"
 	"net"
 	"net/http"
 	"net/netip"
+	"strings"
+	"sync/atomic"
 	"testing"
 
 	"github.com/afloat-project/afloat/internal/model/signals"
@@ -28,6 +31,78 @@ func TestAGatewaysErrorWithAQueueIsOverload(t *testing.T) {
 	defer client.Close()
 	if !overloaded() {
 		t.Error("a backend with a waiting client does not count as overloaded")
+	}
+}
+
+// crowd opens connections that a listener's queue has room for, or that its server keeps open.
+func (h *host) crowd(l net.Listener, clients int) {
+	for range clients {
+		client, err := net.Dial("tcp", l.Addr().String())
+		h.must(err)
+		h.Cleanup(func() { _ = client.Close() })
+	}
+}
+
+func TestAFullServerMayCloseConnections(t *testing.T) {
+	for name, c := range map[string]struct {
+		onFailing, onOther int
+		otherWorks, want   bool
+	}{
+		"a few clients":                    {onFailing: fullWebServer - 10},
+		"as many as a limit allows":        {onFailing: fullWebServer, want: true},
+		"on another port, which fails too": {onOther: fullWebServer, want: true},
+		"on another port, which works":     {onOther: fullWebServer, otherWorks: true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			h := newHost(t)
+			var closes [2]atomic.Bool
+			listeners := [2]*net.TCPListener{h.listen(), h.listen()}
+			for i, l := range listeners {
+				server := http.Server{Handler: http.HandlerFunc(func(http.ResponseWriter, *http.Request) {
+					if closes[i].Load() {
+						panic(http.ErrAbortHandler)
+					}
+				})}
+				go func() { _ = server.Serve(l) }() // it ends with the listener
+			}
+			h.write("etc/nginx/nginx.conf", fmt.Sprintf("http { server { listen %s; } server { listen %s; } }", port(listeners[0]), port(listeners[1])))
+			h.run("nginx.service", 1, "/usr/sbin/nginx", listeners[0], listeners[1])
+			before := h.working(signals.Query{})
+			h.crowd(listeners[0], c.onFailing)
+			h.crowd(listeners[1], c.onOther)
+			closes[0].Store(true)
+			closes[1].Store(!c.otherWorks)
+			got := h.Read(t.Context(), inRotation, before[:1])[0]
+			if got.Overloaded != c.want || (got.State == signals.Fails) == c.want {
+				t.Errorf("got %+v", got)
+			}
+		})
+	}
+}
+
+// Debian's /run/php/php-fpm.sock is such a link.
+func TestABackendBehindALink(t *testing.T) {
+	for name, c := range map[string]struct{ cgroup, want string }{
+		"a service":             {"app.service", "tls1.2 https"},
+		"a user's program":      {"user.slice/user-1000.slice/user@1000.service/app.slice/a.service", "tls1.2 tls"},
+		"a socket that is dead": {"", "tls1.2 tls"},
+	} {
+		h := newHost(t)
+		l, err := net.ListenUnix("unix", &net.UnixAddr{Name: h.Root + "/8.2.sock"})
+		h.must(err)
+		h.Cleanup(func() { _ = l.Close() })
+		h.link("8.2.sock", "php.sock")
+		if c.cgroup == "" {
+			l.SetUnlinkOnClose(false)
+			h.must(l.Close())
+		} else {
+			h.run(c.cgroup, 1, "/usr/sbin/php-fpm8.2", l)
+		}
+		h.nginx("fastcgi_pass unix:/php.sock;")
+		got := h.working(signals.Query{})
+		if knowsBackend := strings.Contains(got[len(got)-1].Target, "app.service"); schemes(got) != c.want || knowsBackend != (c.cgroup == "app.service") {
+			t.Errorf("%s: got %+v", name, got)
+		}
 	}
 }
 

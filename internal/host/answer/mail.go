@@ -13,7 +13,7 @@ import (
 // Mail servers take anything else for a spammer.
 
 // overLimit matches how mail servers and databases refuse a client under load.
-var overLimit = lazy.Regexp(`(?i)too (many|much|fast)|\b(limit|max|maximum|busy)\b|rate.?limit`)
+var overLimit = lazy.Regexp(`(?i)too (many|much|fast)|\b(limit|max|maximum|busy)\b|rate.?limit|queue full`)
 
 // rejection returns the error for an answer that is no success.
 func rejection(answer string) error {

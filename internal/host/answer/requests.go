@@ -106,6 +106,10 @@ func (s *survey) follow(r *request, next []software.Socket, hops int) bool {
 		if len(inodes) == 0 && to.Address.Addr().IsLoopback() { // "localhost" has two addresses
 			inodes = s.receivers(software.Socket{Network: to.Network, Address: netip.AddrPortFrom(netip.IPv6Loopback(), to.Address.Port())})
 		}
+		// The list of sockets lacks those of other network namespaces, such as a container's.
+		if unlisted := len(inodes) == 0 && to.Network == "unix"; unlisted && fileAt(filepath.Join(s.root, to.Path)) != 0 {
+			return false
+		}
 		if len(inodes) == 0 {
 			closedPort = closedPort || to.Network == "tcp"
 			continue

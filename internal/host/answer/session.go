@@ -31,6 +31,8 @@ type result struct {
 	relayed bool
 	// slow is set if the time was up, for the agent or for a gateway.
 	slow bool
+	// dropped is set if the program closed the connection, or answered a handshake in plain text. A full server does either.
+	dropped bool
 }
 
 // protocol is how afloat speaks one of software's protocols.
@@ -103,7 +105,7 @@ func (r request) make(parent context.Context, limit time.Duration) result {
 	case errors.As(err, &excused):
 		s.state, s.detail = excused.state, excused.text
 	default:
-		s.state, s.detail = signals.Fails, describe(err)
+		s.state, s.detail, s.dropped = signals.Fails, describe(err), s.dropped || isClosing(err)
 	}
 	return s.result
 }
@@ -171,6 +173,8 @@ func (s *session) startTLS(ctx context.Context) error {
 	conn := tls.Client(s.conn, config)
 	if err := conn.HandshakeContext(ctx); err != nil {
 		_ = s.conn.Close() // no goodbye can follow
+		_, inPlainText := errors.AsType[tls.RecordHeaderError](err)
+		s.dropped = inPlainText || isClosing(err)
 		return errors.New("the TLS handshake failed: " + describe(err))
 	}
 	s.use(conn)
@@ -178,10 +182,14 @@ func (s *session) startTLS(ctx context.Context) error {
 	return nil
 }
 
+func isClosing(err error) bool {
+	closings := []error{io.EOF, io.ErrUnexpectedEOF, syscall.ECONNRESET, syscall.EPIPE}
+	return slices.ContainsFunc(closings, func(closing error) bool { return errors.Is(err, closing) })
+}
+
 // describe returns the text of an error, without addresses, which differ each time.
 func describe(err error) string {
-	closings := []error{io.EOF, io.ErrUnexpectedEOF, syscall.ECONNRESET, syscall.EPIPE}
-	if slices.ContainsFunc(closings, func(closing error) bool { return errors.Is(err, closing) }) {
+	if isClosing(err) {
 		return "it closed the connection"
 	}
 	if op := (*net.OpError)(nil); errors.As(err, &op) {

@@ -150,9 +150,10 @@ func (s *survey) isLocal(to software.Socket) bool {
 // receivers returns the inodes of the sockets that may get a connection. The kernel prefers the exact address to a wildcard.
 func (s *survey) receivers(to software.Socket) []string {
 	if to.Network == "unix" {
-		file := fileAt(filepath.Join(s.root, to.Path)) // the path may have a link
+		target, _ := filepath.EvalSymlinks(filepath.Join(s.root, to.Path)) // an abstract socket has no file
+		file := fileAt(target)
 		return s.inodes(func(b compare.Bound) bool {
-			sameFile := b.File == file && filepath.Base(b.Path) == filepath.Base(to.Path)
+			sameFile := file != 0 && b.File == file && filepath.Base(b.Path) == filepath.Base(target)
 			return b.Path == to.Path || sameFile
 		})
 	}
