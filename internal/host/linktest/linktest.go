@@ -150,7 +150,8 @@ func (t trustedFiles) check(path string) error {
 }
 
 // argumentsFor returns the script's arguments for a program, or nil if it has no test. It reports whether it has
-// left out a file that exists. One that is gone had its version in its name, or the loader will miss it.
+// left out a file that exists. One that is gone had its version in its name, so the link with its soname
+// takes its place. Without that, the loader looks for it.
 func (t trustedFiles) argumentsFor(p Program) (args []string, partial bool) {
 	if !filepath.IsAbs(p.Path) || len(p.Mapped) > maxMapped || t.check(p.Path) != nil {
 		return nil, false
@@ -161,6 +162,9 @@ func (t trustedFiles) argumentsFor(p Program) (args []string, partial bool) {
 	}
 	var files, dirs []string
 	for _, file := range p.Mapped {
+		if soname := versioned().FindStringSubmatch(file); soname != nil && errors.Is(t.check(file), os.ErrNotExist) {
+			file = soname[1]
+		}
 		switch err := t.check(file); {
 		case file == p.Path, glibcLoader().MatchString(file), errors.Is(err, os.ErrNotExist):
 		case err != nil, strings.ContainsAny(file, ": \t\n$;"):
@@ -173,6 +177,8 @@ func (t trustedFiles) argumentsFor(p Program) (args []string, partial bool) {
 	dirs = slices.DeleteFunc(slices.Compact(slices.Sorted(slices.Values(dirs))), isShared)
 	return []string{loader, p.Path, strings.Join(files, ":"), strings.Join(dirs, ":")}, partial
 }
+
+var versioned = lazy.Regexp(`^(.*\.so\.\d+)\.[^/]+$`)
 
 func isShared(dir string) bool {
 	info, err := os.Stat(dir)

@@ -97,6 +97,28 @@ __attribute__((constructor)) static void run(void) { __builtin_trap(); }' | gcc 
 	}
 }
 
+func TestALibraryMayChangeItsFileName(t *testing.T) {
+	const library = `mkdir own a; main='int x(void); int main(void) { return x(); }'
+echo 'int x(void) { return 0; }' | gcc -xc -shared -fPIC -Wl,-soname,libx.so.1 -o own/libx.so.1.0 -; ln -s libx.so.1.0 own/libx.so.1
+`
+	for name, c := range map[string]struct{ build, alsoMapped string }{
+		"the unit's LD_LIBRARY_PATH": {`echo "$main" | gcc -xc -o shop - -xnone own/libx.so.1`, "libshop.so"},
+		"RUNPATH, beside another copy": {`echo "$main" | gcc -xc -o shop - -xnone own/libx.so.1 -Wl,-rpath,$PWD/own
+cp libshop.so a/libother.so; echo 'int y;' | gcc -xc -shared -fPIC -Wl,-soname,libx.so.1 -o a/libx.so.1 -`, "a/libother.so"},
+		"a plugin that uses it": {`echo 'int x(void); int y(void) { return x(); }' | gcc -xc -shared -fPIC -o a/plugin.so -`, "a/plugin.so"},
+	} {
+		program, script := build(t)
+		script(library + c.build)
+		dir := filepath.Dir(program)
+		mapped := []string{dir + "/own/libx.so.1.0", dir + "/" + c.alsoMapped}
+		before := testOne(t, program, mapped...)
+		script("mv own/libx.so.1.0 own/libx.so.1.1; ln -sf libx.so.1.1 own/libx.so.1")
+		if added := testOne(t, program, mapped...).Since(before.Problems); !before.Comparable() || len(added) > 0 {
+			t.Errorf("%s: %v are new after %+v", name, added, before)
+		}
+	}
+}
+
 func TestTheLoaderHasNoPrivileges(t *testing.T) {
 	program, script := build(t)
 	if os.Geteuid() != 0 {
