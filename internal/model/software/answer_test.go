@@ -45,6 +45,8 @@ func TestEndpoints(t *testing.T) {
 		"a status page on loopback": {nginx, "", http(`server { listen 127.0.0.1; } server { server_name a.test; }`), "http 127.0.0.1:80; http 127.0.0.2:80 a.test"},
 		"nginx's rate limits": {nginx, "", http(`limit_req zone=a; server { listen 81; } server { listen 82; limit_req_status 403; } server { listen 83; limit_req_status 444; }`),
 			"http 127.0.0.1:81 !503; http 127.0.0.1:82 !403; http 127.0.0.1:83 >? !444"},
+		"a status for one location": {nginx, "", http(`server { location / { limit_req zone=a; } location /a { limit_req_status 403; } location /b { limit_req_status 429; } }`),
+			"http 127.0.0.1:80 !403 !429 !503"},
 		"streams and the PROXY protocol": {nginx, "", files{nginxConf: "stream { server { listen 80; } } http { server { listen 81 proxy_protocol; } server { listen 81; server_name a; } }"}, ""},
 		"files that cannot be read": {nginx, "", http(`include gone; server { listen 81; } server { server_name a; } server { listen 82; server_name b; include gone; }`),
 			"http 127.0.0.1:81 >?; http 127.0.0.1:80 a; http 127.0.0.1:82 b >?"},
@@ -57,6 +59,9 @@ func TestEndpoints(t *testing.T) {
 			"http 127.0.0.1:80 >/run/php.sock; http 10.0.0.1:81 >/run/php.sock; http+tls 127.0.0.1:443 a.test >/run/php.sock >127.0.0.1:8000 >?"},
 		"Apache's balancer": {"/usr/sbin/httpd", "tcp/[::]:80", files{"/etc/httpd/conf/httpd.conf": "<Proxy balancer://a>\nBalancerMember ajp://10.0.0.2\n</Proxy>\nProxyPass / balancer://a/"},
 			"http 127.0.0.1:80 >10.0.0.2:8009"},
+		"Apache's lines with CRLF": {apache, "tcp/[::]:80", files{apacheConf: "ProxyPass / \\\r\n http://10.0.0.9/\r\n"}, "http 127.0.0.1:80 >10.0.0.9:80"},
+		"a file that a proxy's sites inherit": {apache, "tcp/[::]:80", files{apacheConf: "LoadModule proxy_module x.so\nInclude gone\n<VirtualHost *:80>\nServerName a.test\n</VirtualHost>"},
+			"http 127.0.0.1:80 a.test >?"},
 		"mod_evasive": {apache, "tcp/[::]:80", files{apacheConf: "LoadModule evasive20_module x.so"}, "http 127.0.0.1:80 >?"},
 
 		"Caddy's sites": {caddy, "tcp/[::]:80 tcp/[::]:8443 tcp/127.0.0.1:2019", files{caddyfile: "{\nhttps_port 8443\n}\n(php) {\nphp_fastcgi unix//run/php.sock\n}\n" +

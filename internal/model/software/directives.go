@@ -209,7 +209,7 @@ func splitLines(text string, emit func([]string, ending)) {
 
 // splitApache reads one statement from each line, and blocks in tags.
 func splitApache(text string, emit func([]string, ending)) {
-	for line := range strings.Lines(strings.ReplaceAll(text, "\\\n", " ")) {
+	for line := range strings.Lines(strings.NewReplacer("\\\n", " ", "\\\r\n", " ").Replace(text)) {
 		tag, isTag := strings.CutPrefix(strings.TrimSpace(line), "<")
 		switch {
 		case !isTag:

@@ -108,7 +108,7 @@ func nginxLogs(p Running) []Log {
 			targets = append(targets, directive{args: []string{"/var/log/nginx/access.log"}}) // the default of distributions' builds
 		}
 		name := site{names: server.block.last("server_name").args}.host()
-		refusals := nginxRefusals(slices.Concat(http.deep("server", "upstream"), settings))
+		refusals := nginxRefusals(http.deep("server", "upstream"), server.block)
 		for _, d := range targets {
 			all.add(Log{Format: NginxAccess, File: d.arg(0), Layout: layouts[cmp.Or(d.arg(1), "combined")], Sites: []string{name}, Refusals: refusals})
 		}
@@ -128,25 +128,20 @@ func apacheLogs(p Running) []Log {
 			key := strings.Trim(variable, "${}")
 			return cmp.Or(shared.named("define").with(key).last("define").arg(1), p.Variable(key), variable)
 		})
-		if isRelative := !path.IsAbs(name) && !strings.ContainsAny(name, "|:"); isRelative {
+		if isRelative := name != "" && !path.IsAbs(name) && !strings.ContainsAny(name, "|:"); isRelative {
 			return path.Join(shared.last("serverroot").arg(0), name)
 		}
 		return name
 	}
 	var all logFiles
 	addSite := func(own directives) {
-		targets := own.named("customlog")
+		targets := own.named("customlog", "transferlog")
 		if len(targets) == 0 {
-			targets = shared.named("customlog")
+			targets = shared.named("customlog", "transferlog")
 		}
 		name := site{names: []string{apacheName().ReplaceAllString(own.last("servername").arg(0), "")}}.host()
 		for _, d := range slices.Concat(targets, shared.named("globallog")) {
-			layout := d.arg(1)
-			if !strings.Contains(layout, "%") {
-				layout = slices.Concat(shared, own).named("logformat").with(layout).last("logformat").arg(0)
-			}
-			layout = strings.NewReplacer(`\t`, "\t", `\"`, `"`).Replace(layout)
-			all.add(Log{Format: ApacheAccess, File: file(d), Layout: layout, Sites: []string{name}})
+			all.add(Log{Format: ApacheAccess, File: file(d), Layout: apacheLayout(d, slices.Concat(shared, own).named("logformat")), Sites: []string{name}})
 		}
 		all.add(Log{Format: SiteErrors, File: file(slices.Concat(shared, own).last("errorlog"))})
 	}
@@ -158,6 +153,20 @@ func apacheLogs(p Running) []Log {
 	}
 	all.add(Log{Format: SiteErrors, File: file(shared.last("errorlog"))}) // it has the crashes of workers
 	return all
+}
+
+const commonLayout = `%h %l %u %t "%r" %>s %b`
+
+// apacheLayout returns the layout of a log. A TransferLog has that of the last format without a name.
+func apacheLayout(log directive, formats directives) string {
+	layout := log.arg(1)
+	if log.name == "transferlog" {
+		layout = cmp.Or(formats.where(func(d directive) bool { return len(d.args) == 1 }).last("logformat").arg(0), commonLayout)
+	}
+	if !strings.Contains(layout, "%") {
+		layout = formats.where(func(d directive) bool { return strings.EqualFold(d.arg(1), layout) }).last("logformat").arg(0)
+	}
+	return strings.NewReplacer(`\t`, "\t", `\"`, `"`).Replace(layout)
 }
 
 const lighttpdLayout = `%h %V %u %t "%r" %>s %b "%{Referer}i" "%{User-Agent}i"`

@@ -37,6 +37,18 @@ func TestLogs(t *testing.T) {
 			{Format: ApacheAccess, File: "/l/a", Layout: apacheCombined, Sites: []string{"a.test"}},
 			{Format: SiteErrors, File: "/l/error"},
 			{Format: ApacheAccess, File: "/root/logs/other", Layout: "%v %r %s", Sites: []string{""}}}},
+		"RHEL's site with TLS": {"/usr/sbin/httpd", nil, map[string]string{"/etc/httpd/conf/httpd.conf": `ServerRoot /root
+			LogFormat "%v %r" short
+			CustomLog logs/other short
+			<VirtualHost _default_:443>
+			TransferLog logs/ssl
+			</VirtualHost>
+			<VirtualHost *:81>
+			LogFormat "%r %s"
+			TransferLog logs/own
+			</VirtualHost>`}, []Log{
+			{Format: ApacheAccess, File: "/root/logs/ssl", Layout: `%h %l %u %t "%r" %>s %b`, Sites: []string{""}},
+			{Format: ApacheAccess, File: "/root/logs/own", Layout: "%r %s", Sites: []string{""}}}},
 		"lighttpd": {"/usr/sbin/lighttpd", nil, map[string]string{"/etc/lighttpd/conf-enabled/*.conf": `accesslog.filename = "/l/a"`},
 			[]Log{{Format: ApacheAccess, File: "/l/a", Layout: lighttpdLayout, Sites: []string{""}}}},
 		"php-fpm": {"/usr/sbin/php-fpm8.2", []string{"php-fpm:", "master", "process", "(/etc/fpm.conf)"},

@@ -21,7 +21,7 @@ func nginxEndpoints(p Running) []Endpoint {
 	withTLS, withProxyProtocol := map[netip.AddrPort]bool{}, map[netip.AddrPort]bool{} // one site sets these for its address
 	for _, server := range http.named("server") {
 		settings := server.block.deep()
-		s := site{backends: nginxBackends(settings, http.named("upstream")), refusals: nginxRefusals(slices.Concat(shared, settings))}
+		s := site{backends: nginxBackends(settings, http.named("upstream")), refusals: nginxRefusals(shared, server.block)}
 		for _, d := range server.block.named("server_name") {
 			s.names = append(s.names, d.args...)
 		}
@@ -68,14 +68,19 @@ func nginxBackends(settings, upstreams directives) (all []Socket) {
 	return all
 }
 
-func nginxRefusals(settings directives) (statuses []int) {
+// nginxRefusals returns the statuses with which any location of a server may refuse a request. shared are the directives outside of it.
+func nginxRefusals(shared, server directives) (statuses []int) {
 	for _, limit := range []string{"limit_req", "limit_conn"} {
-		if settings.has(limit) {
-			status, _ := strconv.Atoi(settings.last(limit + "_status").arg(0)) // it may not be set
+		if !shared.has(limit) && !server.deep().has(limit) {
+			continue
+		}
+		inherited := slices.Concat(shared, server).last(limit + "_status")
+		for _, d := range append(server.deep().named(limit+"_status"), inherited) {
+			status, _ := strconv.Atoi(d.arg(0)) // it may not be set
 			statuses = append(statuses, cmp.Or(status, 503))
 		}
 	}
-	return statuses
+	return slices.Compact(slices.Sorted(slices.Values(statuses)))
 }
 
 // apacheConfig returns Apache's configuration.
@@ -89,7 +94,8 @@ func apacheConfig(p Running) directives {
 		if texts, ok := read(pattern); ok || strings.Contains(pattern, "*") {
 			return texts, ok
 		}
-		return read(path.Join(pattern, "*")) // it may be a directory
+		texts, ok := read(path.Join(pattern, "*")) // it may be a directory
+		return texts, ok && len(texts) > 0
 	}
 	return p.load(p.lastValue("-f", file), p.lastValue("-d", root), syntax{splitApache, []string{"include", "includeoptional"}})
 }
@@ -143,7 +149,8 @@ func apacheSite(address netip.AddrPort, own, shared directives) site {
 	mayBan := slices.ContainsFunc(shared.named("loadmodule"), func(d directive) bool {
 		return strings.HasPrefix(d.arg(0), "evasive") || d.arg(0) == "qos_module"
 	})
-	unknownBackends := own.has(unread, "use") || settings.has("jkmount", "proxyremote", "fastcgiexternalserver")
+	mayInherit := shared.has(unread) && len(shared.named("loadmodule").with("proxy_module")) > 0
+	unknownBackends := mayInherit || own.has(unread, "use") || settings.has("jkmount", "proxyremote", "fastcgiexternalserver")
 	if unknownDefault || unknownBackends || mayBan {
 		s.backends = append(s.backends, elsewhere)
 	}
