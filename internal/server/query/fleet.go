@@ -27,7 +27,15 @@ func summaryOf(f *loop.Fleet, h *contact.Host, now time.Time) view.SummaryHost {
 	}
 	return view.SummaryHost{ID: string(h.ID()), Name: h.Name(), Kernel: h.Status().Report.Kernel.Release, Live: cmp.Or(liveOn(f, h), "none"), Decided: f.State.Decided(h.ID()),
 		Observing: h.Observing(),
-		Offline:   offline && h.Registration().Ephemeral == 0, Harmed: gate.Harmed(h.Status().Report), CannotReturn: explain.CannotReturn(&h.Status().Report) && !offline}
+		Offline:   offline && !leavesQuietly(h, now), Harmed: gate.Harmed(h.Status().Report), CannotReturn: explain.CannotReturn(&h.Status().Report) && !offline}
+}
+
+// leavesQuietly reports whether the absence of a host needs no attention, because it is about to be removed.
+// After a restore, one that may have been cut off for weeks has all of its limit again.
+func leavesQuietly(h *contact.Host, now time.Time) bool {
+	limit := h.Registration().Ephemeral
+	overdue := !h.Seen().IsZero() && now.Sub(h.Seen()) > limit+24*time.Hour
+	return limit > 0 && (!overdue || h.Status().Ended())
 }
 
 // liveOn returns the names of the host's live patches, or "" for none.
