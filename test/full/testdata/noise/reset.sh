@@ -8,7 +8,8 @@ ip route flush table 100 2>/dev/null || true
 ip rule del fwmark 0x200 2>/dev/null || true
 
 systemctl reset-failed
-DEBIAN_FRONTEND=noninteractive dpkg -i /root/debs/*.deb
+export DEBIAN_FRONTEND=noninteractive
+dpkg -i /root/debs/*.deb || dpkg -i /root/debs/*.deb # a package may pre-depend on one that is not configured yet
 rm -r /root/debs
 apt-get clean
 : >/var/log/dpkg.log
