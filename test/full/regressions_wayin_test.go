@@ -66,6 +66,8 @@ printf '[Service]\nExecStart=/usr/sbin/sshd -i\nSuccessExitStatus=255\nStandardI
 		{name: "sshd-crashes", debian: "13", setup: strictFail2ban, units: []string{"ssh", "fail2ban"}, after: neverBanned, names: []string{"SSH on port 22"},
 			bad: repack{"openssh-server", `printf '#!/bin/sh\nkill -SEGV $$\n' >usr/lib/openssh/sshd-auth`}},
 
+		// The package's script restarts the socket, which systemd refuses to open beside its running service.
+		{name: "sshd-socket-in-use", want: allKept, bad: repack{name: "openssh-server"}, units: []string{"ssh.socket"}},
 		// The check's own request makes sshd hit its start limit before the update.
 		{name: "sshd-idle-misconfigured", want: allKept, units: []string{"ssh.socket"}, play: func(r *regressionRun) {
 			r.offer(r.c.good)

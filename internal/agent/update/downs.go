@@ -92,6 +92,15 @@ func (d Downs) KnockedOver() []string {
 	return units
 }
 
+// RefusedSockets returns the sockets among some lost units whose service runs. systemd refuses to start such a socket, so a
+// package's script that restarts it leaves it closed, as that of Debian 12's openssh-server does.
+func (d Downs) RefusedSockets(lost []string) []string {
+	return slices.DeleteFunc(slices.Clone(lost), func(name string) bool {
+		base, ofSocket := strings.CutSuffix(name, ".socket")
+		return !ofSocket || !slices.ContainsFunc(d.Services, func(s unit.Service) bool { return s.Name == base+".service" && s.Runs() })
+	})
+}
+
 // Within returns the foreign stops that are younger than some time.
 func (d Downs) Within(age time.Duration) []Stop {
 	return slices.DeleteFunc(slices.Clone(d.Foreign), func(s Stop) bool { return s.Age >= age })

@@ -26,6 +26,9 @@ func (s *Systemd) Revive(ctx context.Context, names []string) error {
 			names = slices.Delete(slices.Clone(names), i, i+1)
 		}
 	}
+	if names = s.openSockets(ctx, names); len(names) == 0 {
+		return nil
+	}
 	_ = s.ReviveSockets(ctx, names)                                                     // the comparison reports a socket that stays closed
 	_, _ = s.Ask(ctx, "systemctl", append([]string{"reset-failed", "--"}, names...)...) // fails for a unit that is not loaded
 	_, err := s.Ask(ctx, "systemctl", append([]string{"restart", "--no-block", "--"}, names...)...)

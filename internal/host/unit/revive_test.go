@@ -1,6 +1,7 @@
 package unit
 
 import (
+	"errors"
 	"fmt"
 	"net"
 	"os"
@@ -86,6 +87,25 @@ func TestReviveOpensASocketThatItsServiceHasFailed(t *testing.T) {
 			}
 			until(t, states, "service running, socket running")
 		})
+	}
+}
+
+func TestReviveOpensASocketBesideItsRunningService(t *testing.T) {
+	for _, names := range [][]string{{"door.socket"}, {"door.service", "door.socket"}} {
+		s := manager(t, map[string]string{
+			"basic.target": "[Unit]\nWants=door.service\n",
+			"door.socket":  "[Unit]\nDefaultDependencies=no\n[Socket]\nListenStream=" + t.TempDir() + "/socket\n",
+			"door.service": "[Unit]\nDefaultDependencies=no\n[Service]\nExecStart=sleep 1000\n",
+		})
+		until(t, func() error { return s.Up(t.Context(), "door.service") }, "")
+		for range 2 { // the second time, the socket is open
+			if err := s.Revive(t.Context(), names); err != nil {
+				t.Fatal(err)
+			}
+			until(t, func() error {
+				return errors.Join(s.Back(t.Context(), "door.socket", ""), s.Back(t.Context(), "door.service", ""))
+			}, "")
+		}
 	}
 }
 

@@ -33,6 +33,22 @@ func (s *Systemd) ReviveSockets(ctx context.Context, names []string) error {
 	return err
 }
 
+// openSockets starts those of some units that are closed sockets, and returns the units that are no sockets.
+// A restart would close a socket for good while its service runs.
+func (s *Systemd) openSockets(ctx context.Context, names []string) (others []string) {
+	for _, name := range names {
+		if !strings.HasSuffix(name, ".socket") {
+			others = append(others, name)
+			continue
+		}
+		text, err := s.Ask(ctx, "systemctl", "show", "--property=ActiveState,Triggers", "--", name)
+		if u := parse(text); err == nil && u["ActiveState"] != "active" {
+			_ = s.reviveSocket(ctx, name, servicesIn(u, "Triggers")) // the health checks report a socket that stays closed
+		}
+	}
+	return others
+}
+
 func (s *Systemd) reviveSocket(ctx context.Context, socket string, services []string) error {
 	_, _ = s.Ask(ctx, "systemctl", append([]string{"reset-failed", "--", socket}, services...)...) // fails for a unit that is not loaded
 	// systemd refuses to start a socket whose service runs.
