@@ -137,7 +137,7 @@ func (h Host) Preview(ctx context.Context, req Request) (*Preview, error) {
 	p := &Preview{Refreshed: c.refreshed, Install: []Change{}, LeftOut: c.held(), RebootDue: rebootReasons(due), RefusedHooks: exec.RefusedHooks()}
 	if req.Kind == KindUpdate { // status only counts the updates
 		p.Warnings, _ = h.warnings(ctx, req, &c)
-		p.Warnings = append(p.Warnings, exec.ProbeWarnings()...)
+		p.Warnings = slices.Concat(p.Warnings, exec.ProbeWarnings(), h.skipWarnings(services))
 	}
 	p.RebootFor = p.RebootDue
 	p.addPackages(&c, h.Packages.Loader)

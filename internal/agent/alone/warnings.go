@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/afloat-project/afloat/internal/base/humanize"
+	"github.com/afloat-project/afloat/internal/model/restart"
 )
 
 // warnings returns what keeps a host unpatched although its runs succeed. gap is the warning that it
@@ -28,4 +29,13 @@ func (h Host) warnings(ctx context.Context, req Request, c *choice) (all []strin
 		all = append(all, h.Drift(ctx)...)
 	}
 	return all, gap
+}
+
+// skipWarnings names the mistyped entries of skip-signals.
+func (h Host) skipWarnings(services []restart.Service) []string {
+	units := make([]string, len(services))
+	for i, s := range services {
+		units[i] = s.Unit
+	}
+	return h.SkipSignals.Unmatched(units)
 }

@@ -31,7 +31,7 @@ func SeenOf(after Readings, restarted []string) (s Seen) {
 		if len(s.Working) == MaxSeen {
 			s.More++
 		} else {
-			s.Working = append(s.Working, r.Subject)
+			s.Working = append(s.Working, r.shown())
 		}
 	}
 	for _, unit := range restarted {
@@ -51,6 +51,14 @@ func SeenOf(after Readings, restarted []string) (s Seen) {
 func (s Seen) Then(later Seen) Seen {
 	later.Workloads = s.Workloads.Then(later.Workloads)
 	return later
+}
+
+// shown returns the subject, with the status of a site that has served no page. Its application may not have been reached.
+func (r Reading) shown() Subject {
+	if status, isSite := strings.CutPrefix(r.Detail, "status "); isSite && !strings.HasPrefix(status, "2") {
+		r.Name += " (" + status + ")"
+	}
+	return r.Subject
 }
 
 // Lines describes what works, with one line for each service.

@@ -3,6 +3,7 @@ package signals
 import (
 	"fmt"
 	"slices"
+	"strings"
 	"testing"
 )
 
@@ -63,5 +64,25 @@ func TestSkip(t *testing.T) {
 		if (Skip{"nginx", bad}).Validate() == nil {
 			t.Errorf("%q is accepted", bad)
 		}
+	}
+}
+
+func TestMistypedSkips(t *testing.T) {
+	got := Skip{"way_in", "ngnix", "nginx", "php*", "jobs", "postgresql"}.Unmatched([]string{"nginx.service"})
+	if len(got) != 2 || !strings.Contains(got[0], "way-in") || !strings.Contains(got[1], "nginx") {
+		t.Errorf("got %q", got)
+	}
+	if (Skip{"nginx", " way-in"}).Validate() == nil {
+		t.Error("an entry with a space, which can match nothing, is valid")
+	}
+}
+
+func TestASiteWithoutAPageIsShownWithItsStatus(t *testing.T) {
+	site := func(name, detail string) Reading {
+		return Reading{Subject: Subject{Kind: Answer, Unit: "nginx.service", Name: name}}.With(Works, detail)
+	}
+	got := SeenOf(Readings{site("a", "status 200"), site("b", "status 401")}, nil).Lines()
+	if len(got) != 1 || got[0] != "nginx.service: a, b (401)" {
+		t.Errorf("got %q", got)
 	}
 }
