@@ -109,3 +109,44 @@ func TestRegressionsUnloaded(t *testing.T) {
 	}
 	playRegressions(t, c)
 }
+
+// moduleService is an application that afloat does not know, behind nginx. A path fails once its module has lost a name.
+const moduleService = remoteClients + `cat >/srv/shop.py <<'END'
+import http.server, zlib, Cryptodome
+class Shop(http.server.BaseHTTPRequestHandler):
+    def do_GET(self):
+        self.send_response(500 if self.path.startswith(open("/srv/fails").read().strip()) and not hasattr(Cryptodome, "version_info") else 200)
+        self.end_headers()
+http.server.HTTPServer(("127.0.0.1", 8401), Shop).serve_forever()
+END
+printf '[Service]\nUser=www-data\nExecStart=/usr/bin/python3 /srv/shop.py\n[Install]\nWantedBy=multi-user.target\n' >/etc/systemd/system/shop.service
+echo 'server { listen 80; server_name shop.test; location / { proxy_pass http://127.0.0.1:8401; } }' >/etc/nginx/conf.d/shop.conf
+`
+
+// TestRegressionsLoaded updates a module together with a library that restarts its application.
+func TestRegressionsLoaded(t *testing.T) {
+	const cart = "remote curl -fsS http://shop.test/cart"
+	site := regression{
+		packages: []string{"python3-pycryptodome"},
+		units:    []string{"shop", "nginx"},
+		bad:      repack{"python3-pycryptodome", "echo 'del version_info' >>usr/lib/python3/dist-packages/Cryptodome/__init__.py"},
+		works:    cart,
+		want:     undoneAndBlocked,
+		after:    "systemctl restart shop; sleep 5; " + cart,
+	}
+	backend, ownCheck, undo := site, site, site
+	backend.name, backend.setup, backend.hosts = "backend-module", moduleService+"echo / >/srv/fails", 3
+	ownCheck.name = "module-with-own-check"
+	ownCheck.setup = moduleService + `echo /cart >/srv/fails
+printf 'verify-within: 40s\nstandalone: {checks: [http: "http://127.0.0.1:8401/cart"]}\n' >>/etc/afloat/agent.yaml`
+	undo.name, undo.setup, undo.want = "module-undone-by-hand", moduleService+"echo /cart >/srv/fails", missed
+	undo.play = func(r *regressionRun) {
+		r.offer(r.c.bad, r.c.good)
+		r.update()
+		r.wantKept()
+		r.wantBroken()
+		r.everywhere("afloat-agent undo " + r.c.bad.name)
+		r.wantWorking()
+	}
+	playRegressions(t, backend, ownCheck, undo)
+}

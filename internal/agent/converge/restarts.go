@@ -23,6 +23,7 @@ func (u Update) restarted(x Outdated) Update {
 	done := withoutUnits(u.Units, x.Misconfigured, x.Untouched, x.Deferred, x.Unable)
 	u.Services.Restart, u.Stopped = unionOfUnits(u.Services.Restart, done), withoutUnits(u.Stopped, done)
 	u.ByOthers = withoutUnits(u.ByOthers, done)
+	u.Services.Left = slices.DeleteFunc(slices.Clone(u.Services.Left), func(l restart.Left) bool { return slices.Contains(done, l.Unit) })
 	u.Reloaded, u.Unable = x.Reloaded, unionOfUnits(withoutUnits(u.Unable, done), x.Unable)
 	for _, name := range x.Deferred {
 		u.Services.Left = append(slices.Clip(u.Services.Left), restart.Left{Unit: name, Code: reason.RestartNeedsStopped})

@@ -109,6 +109,8 @@ type Fault struct {
 	Tests []Test `json:"tests,omitempty"`
 	// Stopped are further services that are down.
 	Stopped []string `json:"stopped,omitempty"`
+	// Behind are the backends of a site that fails.
+	Behind []string `json:"-"`
 	// KnockedOver are the services that may only need a start, because they went down while another one restarted.
 	KnockedOver []string `json:"knocked_over,omitempty"`
 	// Disturbed is set if someone else had stopped a service meanwhile, so that the failure proves nothing.

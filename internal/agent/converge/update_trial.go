@@ -127,6 +127,8 @@ func (u Update) trialFailed(p *Plan, code reason.Code, cause string, f Fault) Up
 	case u.Search == nil:
 		return u.fail(cause)
 	}
+	// A site's failure may be that of a backend, so no trial postpones its restart.
+	f.Stopped = slices.Concat(f.Stopped, slices.DeleteFunc(slices.Clone(f.Behind), func(unit string) bool { return !slices.Contains(u.Services.Restart, unit) }))
 	s := u.Search.noting(f)
 	if u.TakesEarlier() {
 		s = s.joining(p, f)

@@ -152,6 +152,9 @@ func (h *Executor) signalFault(ctx context.Context, of converge.InstalledSet, sy
 		if r.State != signals.Works && r.Observation().Symptom == symptom {
 			files = append(files, r.Files...)
 		}
+		if r.Relayed && r.Observation().Symptom == symptom {
+			f.Behind = append(f.Behind, r.Behind...)
+		}
 	}
 	if owners := h.hands.Packages.PackagesOf(ctx, files); len(owners) > 0 {
 		f.Owners, f.Libraries = owners, slices.Concat(f.Owners, f.Libraries)

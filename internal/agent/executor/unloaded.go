@@ -30,6 +30,24 @@ func (h *Executor) unloadedBefore(ctx context.Context, nonce string) map[string]
 	return all
 }
 
+// hasLoaded returns the test for restart.Loaded, for a step that has changed some packages. An installation only guesses.
+// A trial of a search knows of the services that this update has restarted, and an undo of those that started after the update.
+func (h *Executor) hasLoaded(j *converge.Journal, changed []string) func(restart.Service) bool {
+	u := j.Update
+	c, _ := h.comparisonFor(j.OrderedAction) // compareWith reports a damaged file
+	return func(s restart.Service) bool {
+		if slices.Contains(u.Services.Restart, s.Unit) {
+			return true
+		}
+		if !j.Desired.Packages.Undo || c == nil {
+			return false
+		}
+		return slices.ContainsFunc(changed, func(name string) bool {
+			return restart.LanguageOf(name) == s.Language && !slices.Contains(c.Unloaded[s.Unit].Packages, name)
+		})
+	}
+}
+
 // withUnloaded adds to a fault the updates that the last action has made a service load for the first time: those of
 // the failed service, or of all restarted ones if a check has failed. It may run beside Step, given a copy of the journal.
 func (h *Executor) withUnloaded(ctx context.Context, j *converge.Journal, f converge.Fault) converge.Fault {

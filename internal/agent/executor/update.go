@@ -402,6 +402,7 @@ func (h *Executor) outdated(ctx context.Context, j *converge.Journal, running st
 	if j.Plan != nil && j.Plan.Nonce == u.Nonce {
 		misconfigured = j.Plan.Misconfigured
 	}
+	services = restart.Loaded(services, h.hasLoaded(j, changed))
 	outcome := u.Rules.AfterUpdate(exemptMisconfigured(services, misconfigured), changed)
 	if u.Then == packages.ThenNothing {
 		outcome = outcome.Withheld()
@@ -480,6 +481,7 @@ func (h *Executor) probeFault(ctx context.Context, r evidence.Result) (f converg
 		}
 	}
 	f.Symptom, f.After, f.Disturbed, f.KnockedOver = r.Symptom, r.After, r.Disturbed, u.downs.KnockedOver()
+	f.KnockedOver = append(f.KnockedOver, u.downs.RefusedSockets(f.Stopped)...)
 	if p != nil {
 		f.Unrelated, f.Taken = h.unrelatedTo(ctx, of, r.Symptom), h.takenPort(&h.Journal.State, r.Symptom)
 		f.Tests = h.failedTests(ctx, &h.Journal.State, r.Symptom, f.Service != "")

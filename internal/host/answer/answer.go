@@ -130,7 +130,7 @@ func (s *survey) read(ctx context.Context, q signals.Query, r signals.Reading, r
 		got.state = signals.Unknown
 	}
 	r = r.With(got.state, strings.ToValidUTF8(got.detail, "?"))
-	r.Relayed = got.relayed && got.state != signals.Works
+	r.Relayed, r.Behind = got.relayed && got.state != signals.Works, requests[i].behind.units()
 	r.Overloaded = got.state == signals.NotReady && (atLimit || s.isOverloaded(requests[i], got, requests))
 	return r
 }

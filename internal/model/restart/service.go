@@ -108,6 +108,18 @@ func (s *Service) CauseOf(changed []string) Cause {
 	return ""
 }
 
+// Loaded returns the services with a certain cause for those that have started with a module which is now replaced.
+// They need a restart, or a trial would judge other code than is installed, and an undo would repair nothing.
+func Loaded(all []Service, hasLoaded func(Service) bool) []Service {
+	all = slices.Clone(all)
+	for i, s := range all {
+		if s.Stale == ByModule && hasLoaded(s) {
+			all[i].Stale = ByPackage
+		}
+	}
+	return all
+}
+
 // Scripted returns the packages whose scripts may stop or restart the service.
 func (s *Service) Scripted() []string { return slices.Concat(s.Owners, s.StoppedBy, s.RestartedBy) }
 

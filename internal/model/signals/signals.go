@@ -76,6 +76,8 @@ type Reading struct {
 	Relayed bool `json:"relayed,omitempty"`
 	// Overloaded is set if other clients may be why the service is NotReady.
 	Overloaded bool `json:"-"`
+	// Behind are the services to which a site passes its requests on.
+	Behind []string `json:"-"`
 }
 
 // With returns the reading with a result.
