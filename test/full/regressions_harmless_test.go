@@ -33,6 +33,17 @@ const (
 // watchedPackages take turns. Each is Debian's real update if one is pending, and repacked otherwise.
 var watchedPackages = []string{"openssh-server", "libssl3t64", "libpam-modules", "nginx", "sudo"}
 
+// watchedIn returns the index of a plan's watched package. nginx's own script starts it if it is stopped, with any
+// updater. So a plan in which a job stops nginx during the installation updates its library instead.
+func watchedIn(p noisePlan) int {
+	i := int(p.seed % uint64(len(watchedPackages)))
+	stopsNginx := slices.ContainsFunc(p.strikes, func(s strike) bool { return s.name == certificateRenewal.name && s.at != inWatch })
+	if watchedPackages[i] == "nginx" && stopsNginx {
+		return slices.Index(watchedPackages, "libssl3t64")
+	}
+	return i
+}
+
 // harm is what a harmless update must not lead to, beside the noise suite's faults.
 type harm string
 
@@ -116,7 +127,7 @@ func harmlessPlans(from uint64, count int) (plans []noisePlan) {
 func (l *guardedLab) playHarmless(t *testing.T, p noisePlan) map[harm]string {
 	t.Helper()
 	in, h, report := l.in(t), l.web[0], newNoiseReport(t)
-	watched, other := l.watched[p.seed%uint64(len(l.watched))], l.others[p.seed%uint64(len(l.others))]
+	watched, other := l.watched[watchedIn(p)], l.others[p.seed%uint64(len(l.others))]
 	older, newer := slices.Concat(watched.oldFiles, other.oldFiles), slices.Concat(watched.newFiles, other.newFiles)
 	in.prepareWith(p, slices.Compact(slices.Sorted(slices.Values(slices.Concat(l.previous, older)))), newer)
 	l.previous = older
