@@ -43,18 +43,44 @@ func blame(err error, except []string) error {
 	if _, refused := errors.AsType[*pkgmgr.Refusal](err); refused {
 		return err
 	}
+	failures := scriptFailures(pkgmgr.OutputOf(err), except)
+	if own := withoutLocked(failures); len(own) > 0 {
+		failures = own
+	}
 	var failed []string
-	for _, m := range dpkgError().FindAllStringSubmatch(pkgmgr.OutputOf(err), -1) {
-		script := scriptError().FindStringSubmatch(m[2])
-		if script == nil {
-			continue
-		}
-		name := withoutArch(cmp.Or(script[1], m[1]))
-		if !slices.ContainsFunc(except, func(id string) bool { return withoutArch(id) == name }) {
-			failed = append(failed, name)
-		}
+	for _, f := range failures {
+		failed = append(failed, f.name)
 	}
 	return pkgmgr.ScriptsFailed(err, failed)
+}
+
+// scriptFailure is one of dpkg's errors that a package's script has caused.
+type scriptFailure struct {
+	name, detail string
+	// locked is set if debconf has complained of its lock since the error before.
+	locked bool
+}
+
+// scriptFailures returns those in some output, except those of some packages.
+func scriptFailures(text string, except []string) (all []scriptFailure) {
+	previous := 0
+	for _, at := range dpkgError().FindAllStringSubmatchIndex(text, -1) {
+		id, detail := text[at[2]:at[3]], text[at[4]:at[5]]
+		if script := scriptError().FindStringSubmatch(detail); script != nil {
+			all = append(all, scriptFailure{withoutArch(cmp.Or(script[1], id)), detail, debconfLock().MatchString(text[previous:at[0]])})
+		}
+		previous = at[1]
+	}
+	return slices.DeleteFunc(all, func(f scriptFailure) bool {
+		return slices.ContainsFunc(except, func(id string) bool { return withoutArch(id) == f.name })
+	})
+}
+
+// withoutLocked returns the failures of the packages that debconf's lock has never stopped.
+func withoutLocked(all []scriptFailure) []scriptFailure {
+	return slices.DeleteFunc(slices.Clone(all), func(f scriptFailure) bool {
+		return slices.ContainsFunc(all, func(other scriptFailure) bool { return other.name == f.name && other.locked })
+	})
 }
 
 // ignoring takes the blame for an error off the packages that could not be configured before.
@@ -63,7 +89,7 @@ func ignoring(err error, stuck []string) error {
 		return err
 	}
 	text := pkgmgr.OutputOf(err)
-	return blame(pkgmgr.Failed(cause(text, err), text), stuck)
+	return blame(pkgmgr.Failed(cause(text, err, stuck...), text), stuck)
 }
 
 func withoutArch(id string) string {
@@ -71,15 +97,21 @@ func withoutArch(id string) string {
 	return name
 }
 
-func cause(text string, err error) error {
+// cause returns the first cause in some output. stuck are the packages that could not be configured before.
+func cause(text string, err error, stuck ...string) error {
 	if m := dpkgError().FindStringSubmatch(text); m != nil {
 		if strings.Contains(text, "No space left on device") {
 			return pkgmgr.Refuse(reason.PackageNoSpace, "the disk became full while dpkg processed %s", m[1])
 		}
+		name, detail := m[1], m[2]
 		if debconfLock().MatchString(text) {
-			return pkgmgr.OfHost(fmt.Errorf("dpkg failed on %s, because another process has locked debconf's database", m[1]))
+			own := withoutLocked(scriptFailures(text, stuck))
+			if len(own) == 0 {
+				return pkgmgr.OfHost(fmt.Errorf("dpkg failed on %s, because another process has locked debconf's database", name))
+			}
+			name, detail = own[0].name, own[0].detail
 		}
-		return fmt.Errorf("dpkg failed on %s: %s; see /var/log/apt/term.log", m[1], m[2])
+		return fmt.Errorf("dpkg failed on %s: %s; see /var/log/apt/term.log", name, detail)
 	}
 	if line := lockError().FindString(text); line != "" {
 		return fmt.Errorf("%w: %s", boot.ErrForNow, strings.TrimPrefix(line, "E: "))

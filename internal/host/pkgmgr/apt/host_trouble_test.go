@@ -41,4 +41,18 @@ func TestALockedDebconfIsTheHostsTrouble(t *testing.T) {
 			}
 		})
 	}
+	for _, names := range [][2]string{{"app", "pager"}, {"pager", "app"}} {
+		t.Run(names[0]+" fails by itself", func(t *testing.T) {
+			h := newHost(t)
+			h.publish("app=1")
+			h.publish("pager=1")
+			h.publish(names[0]+"=2", failing)
+			h.publish(names[1]+"=2", locked)
+			h.start("app=1 pager=1")
+			err := h.Install(t.Context(), h.prepare("app=2 pager=2", ""))
+			if failed := pkgmgr.FailedPackages(err); pkgmgr.IsOfHost(err) || len(failed) != 1 || failed[0] != names[0] {
+				t.Errorf("%v have failed: %v", failed, err)
+			}
+		})
+	}
 }
