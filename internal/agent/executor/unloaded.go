@@ -33,13 +33,15 @@ func (h *Executor) unloadedBefore(ctx context.Context, nonce string) map[string]
 // hasLoaded returns the test for restart.Loaded, for a step that has changed some packages. An installation only guesses.
 // A trial of a search knows of the services that this update has restarted, and an undo of those that started after the update.
 func (h *Executor) hasLoaded(j *converge.Journal, changed []string) func(restart.Service) bool {
-	u := j.Update
-	c, _ := h.comparisonFor(j.OrderedAction) // compareWith reports a damaged file
+	var c *comparison
+	if j.Desired.Packages.Undo {
+		c, _ = h.comparisonFor(j.OrderedAction) // compareWith reports a damaged file
+	}
 	return func(s restart.Service) bool {
-		if slices.Contains(u.Services.Restart, s.Unit) {
+		if slices.Contains(j.Update.Services.Restart, s.Unit) {
 			return true
 		}
-		if !j.Desired.Packages.Undo || c == nil {
+		if c == nil {
 			return false
 		}
 		return slices.ContainsFunc(changed, func(name string) bool {

@@ -44,13 +44,20 @@ func (s *survey) isFull(ctx context.Context, r request, all []request, limit tim
 	if r.Protocol == software.HTTP || r.isHandshake() {
 		enough = fullWebServer
 	}
-	for port, open := range s.connectionsOf(r.holder.unit) {
+	byPort := s.connectionsOf(r.holder.unit)
+	for _, open := range byPort {
+		total += open
+	}
+	for port, open := range byPort {
+		if total < enough { // no further request can change that
+			return false
+		}
 		i := slices.IndexFunc(all, func(other request) bool {
 			return other.holder.unit == r.holder.unit && other.Network == "tcp" && other.Address.Port() == port
 		})
 		canAsk := i >= 0 && port != r.Address.Port()
-		if !canAsk || all[i].make(ctx, limit).state != signals.Works {
-			total += open
+		if canAsk && all[i].make(ctx, limit).state == signals.Works {
+			total -= open
 		}
 	}
 	return total >= enough
