@@ -143,5 +143,6 @@ func (w Watch) SameTroubles(other Watch) bool {
 
 // Same reports whether two watches also remember the same looks.
 func (w Watch) Same(other Watch) bool {
-	return w.SameTroubles(other) && w.waits == other.waits && w.reviewed == other.reviewed && maps.Equal(w.seen, other.seen)
+	sameLooks := w.waits == other.waits && w.reviewed == other.reviewed && maps.Equal(w.seen, other.seen)
+	return sameLooks && w.SameTroubles(other)
 }

@@ -204,7 +204,9 @@ func (x *Host) TakenOut() bool {
 	if h.DownAt > 0 && h.ReleasedAt == h.DownAt {
 		return false
 	}
-	return h.Phase == rollout.Failed && h.Act != nil || h.DownAt > 0 && x.Status.Report.Down.Symptom != "" || x.returnsFromAside()
+	failedAction := h.Phase == rollout.Failed && h.Act != nil
+	leftBroken := h.DownAt > 0 && x.Status.Report.Down.Symptom != ""
+	return failedAction || leftBroken || x.returnsFromAside()
 }
 
 // returnsFromAside reports whether the host was set aside after its drain, and is still on its way back into rotation.
@@ -212,7 +214,8 @@ func (x *Host) returnsFromAside() bool {
 	h, report := x.Decided, &x.Status.Report
 	_, returning := inventory.ActionPhase(report.Phase)
 	failedChecks := slices.ContainsFunc(h.FailedChecks, func(f state.FailedChecks) bool { return !f.Retry.IsZero() })
-	awaitsRetry := failedChecks || h.Aside != nil && !h.Aside.Retry.IsZero()
+	setAside := h.Aside != nil && !h.Aside.Retry.IsZero()
+	awaitsRetry := failedChecks || setAside
 	return awaitsRetry && (returning || report.Generation < h.Generation)
 }
 

@@ -207,7 +207,8 @@ func (s *State) CanaryElsewhere(r *rollout.Rollout, on packages.Platform, releas
 	for _, id := range s.RolloutIDs {
 		other := s.rollouts[id]
 		c := other.CanaryAmong(on, release, group)
-		if c == nil || id == r.ID || other.Limited || !s.isAwaited(other, c) {
+		bindsOthers := id != r.ID && !other.Limited
+		if c == nil || !bindsOthers || !s.isAwaited(other, c) {
 			continue
 		}
 		if slower := other.Policy.Haste() < r.Policy.Haste(); !slower || s.isUndoing(other, c) {
