@@ -33,12 +33,12 @@ func thisHost() (agent.Options, error) {
 		Kernel: k, Machine: boot.Machine{}, Crash: crash.Machine{Kmsg: crash.Kmsg{Path: "/dev/kmsg"}}, Checks: probe.OfThisHost(program),
 	}
 	o.Facts = func() (wire.Facts, error) { return probe.Facts("/") }
-	o.ModuleTrust, o.Outside = keyring.Trust, probe.OfThisHost(program).Run
+	o.ModuleTrust, o.Outside = keyring.Trust, boot.Here
 	o.Usage = func(uptime time.Duration) *wire.Usage { return usage.Read(os.DirFS("/"), uptime) }
 	o.UpdateStamp = func() string { return probe.UpdateStamp("/") }
 	o.Boots, o.Container = boot.OfThisHost(update.KernelPackages()), boot.InContainer("/")
 	if units := unit.OfThisHost(); units != nil {
-		o.Units = units
+		o.Units, o.Outside = units, boot.BySystemd
 	}
 	o.NewUpdater, o.Vendor = update.OfThisHost, vendorpatch.OfThisHost(k)
 	o.Modprobe = &modprobe.Host{Root: "/"}

@@ -309,7 +309,7 @@ func (a *Agent) pause(action converge.Action) time.Duration {
 	case action.Kind == converge.Wait && action.After > 0:
 		return min(a.o.Timing.Look, action.After)
 	case action.Kind == converge.Wait:
-		return a.o.Timing.Look
+		return wait.Aligned(a.o.Timing.Look)
 	}
 	return a.host.Backoff(action)
 }

@@ -31,6 +31,28 @@ type askedOfPackages struct {
 	// plain is the list with the digest of, as a server that does not read origins gets it.
 	of    string
 	plain wire.Updates
+	// The lists stay in every report until the server's next orders.
+	listSize      encodedSize[packages.List]
+	installedSize encodedSize[packages.Installed]
+}
+
+// encodedSize remembers the size of a value that never changes, in JSON.
+type encodedSize[T packages.List | packages.Installed] struct {
+	value *T
+	size  int
+}
+
+// of returns the bytes that a value, which may be nil, adds to a report.
+func (e *encodedSize[T]) of(value *T) int {
+	const keySize = 16
+	if value == nil {
+		return 0
+	}
+	if value != e.value {
+		data, _ := json.Marshal(value) // strings and booleans always encode
+		e.value, e.size = value, keySize+len(data)
+	}
+	return e.size
 }
 
 // withoutOrigins returns the list and its digest for a released server.
@@ -78,9 +100,10 @@ func (a *Agent) addUpdates(r *wire.Report) {
 		choices = []wire.Updates{all, {Installed: all.Installed}, {LeftOut: all.LeftOut}, {}}
 	}
 	for _, less := range choices {
-		r.Updates.List, r.Updates.Installed, r.Updates.LeftOut = less.List, less.Installed, less.LeftOut
-		data, _ := json.Marshal([]wire.Report{*r, a.head()}) // a report always encodes
-		if len(data) < wire.MaxMessage {
+		r.Updates.List, r.Updates.Installed, r.Updates.LeftOut = nil, nil, less.LeftOut
+		rest, _ := json.Marshal([]wire.Report{*r, a.head()}) // a report always encodes
+		r.Updates.List, r.Updates.Installed = less.List, less.Installed
+		if len(rest)+a.asked.listSize.of(less.List)+a.asked.installedSize.of(less.Installed) < wire.MaxMessage {
 			return
 		}
 	}

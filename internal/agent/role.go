@@ -27,7 +27,7 @@ func (a *Agent) followRole(ctx context.Context) {
 		if role == "" && !failed { // most hosts have no hook, and should stay idle
 			again = time.Minute
 		}
-		if wait.Sleep(ctx, again) != nil {
+		if wait.Sleep(ctx, wait.Aligned(again)) != nil {
 			return
 		}
 	}

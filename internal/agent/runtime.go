@@ -3,11 +3,12 @@ package agent
 import (
 	"os"
 	"runtime"
-	"runtime/debug"
 	"syscall"
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/afloat-project/afloat/internal/base/garbage"
 )
 
 // TuneDaemon sizes the Go runtime for a process that mostly sleeps, unless the environment does.
@@ -16,7 +17,7 @@ import (
 func TuneDaemon(systemd bool) {
 	useOneProcessor()
 	if os.Getenv("GOGC") == "" {
-		debug.SetGCPercent(50) // by default, garbage piles up to 4 MB or twice the live heap
+		garbage.KeepLittle()
 	}
 	if systemd {
 		relaxTimers()

@@ -66,7 +66,7 @@ func (a *Agent) updateStamp() string {
 func (a *Agent) awaitUpdate(ctx context.Context, stamp string, limit time.Duration) bool {
 	const every = 5 * time.Second
 	for last := stamp; limit > 0 && ctx.Err() == nil; limit -= every {
-		if wait.For(ctx, a.acted, every) {
+		if wait.For(ctx, a.acted, wait.Aligned(every)) {
 			return true
 		}
 		now := a.updateStamp()

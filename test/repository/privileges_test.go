@@ -41,7 +41,6 @@ var excusedCalls = map[string][]string{
 	// These read only the kernel's own files in /proc and /sys, every few seconds.
 	"../cmd/afloat-agent/main.go": {"os.DirFS"},
 	"host/livepatch/livepatch.go": {"os.OpenRoot", "os.OpenRoot"},
-	"host/livepatch/read.go":      {"unix.Open"},
 	// These touch files in the agent's private state directory.
 	"agent/disk/journal.go": {"os.Chtimes"},
 	"host/pkgmgr/cache.go":  {"os.Chtimes"},

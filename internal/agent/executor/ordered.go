@@ -9,6 +9,7 @@ import (
 	"github.com/afloat-project/afloat/internal/agent/disk"
 	"github.com/afloat-project/afloat/internal/agent/evidence"
 	"github.com/afloat-project/afloat/internal/agent/update"
+	"github.com/afloat-project/afloat/internal/base/garbage"
 	"github.com/afloat-project/afloat/internal/host/boot"
 	"github.com/afloat-project/afloat/internal/host/drain"
 	"github.com/afloat-project/afloat/internal/host/modprobe"
@@ -340,6 +341,7 @@ func (h *Executor) Rest() {
 
 // getReady says what is in the way of an ordered action, once all is done that can be.
 func (h *Executor) getReady(ctx context.Context, a converge.Action, j *converge.Journal, out, halted bool) converge.Ready {
+	defer garbage.Allow()()
 	r := converge.Ready{Nonce: a.Nonce, Out: out}
 	holds := readyHolds
 	var err error

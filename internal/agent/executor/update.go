@@ -16,6 +16,7 @@ import (
 	"github.com/afloat-project/afloat/internal/agent/disk"
 	"github.com/afloat-project/afloat/internal/agent/evidence"
 	"github.com/afloat-project/afloat/internal/agent/update"
+	"github.com/afloat-project/afloat/internal/base/garbage"
 	"github.com/afloat-project/afloat/internal/base/humanize"
 	"github.com/afloat-project/afloat/internal/base/reason"
 	"github.com/afloat-project/afloat/internal/base/wait"
@@ -299,6 +300,7 @@ func (h *Executor) stepUpdate(ctx context.Context, a converge.Action) error {
 }
 
 func (h *Executor) runStep(ctx context.Context, a converge.Action, j *converge.Journal) (x converge.Outdated, err error) {
+	defer garbage.Allow()()
 	p, u := h.hands.Packages, a.Update.Update
 	running, err := h.machine.Kernel()
 	if err != nil {

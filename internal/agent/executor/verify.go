@@ -16,6 +16,7 @@ import (
 	"github.com/afloat-project/afloat/internal/agent/converge"
 	"github.com/afloat-project/afloat/internal/agent/evidence"
 	"github.com/afloat-project/afloat/internal/agent/update"
+	"github.com/afloat-project/afloat/internal/base/garbage"
 	"github.com/afloat-project/afloat/internal/base/safefile"
 	"github.com/afloat-project/afloat/internal/host/compare"
 	"github.com/afloat-project/afloat/internal/host/configtest"
@@ -143,6 +144,7 @@ func (h *Executor) remembered() (*probe.State, error) {
 
 // probe runs the health checks after an action once, and keeps their result.
 func (h *Executor) probe(ctx context.Context) {
+	defer garbage.Allow()()
 	now, err := h.machine.Uptime()
 	if err != nil {
 		return

@@ -9,6 +9,7 @@ import (
 	"github.com/afloat-project/afloat/internal/agent/converge"
 	"github.com/afloat-project/afloat/internal/agent/evidence"
 	"github.com/afloat-project/afloat/internal/agent/update"
+	"github.com/afloat-project/afloat/internal/base/garbage"
 	"github.com/afloat-project/afloat/internal/host/compare"
 	"github.com/afloat-project/afloat/internal/host/unit"
 	"github.com/afloat-project/afloat/internal/model/signals"
@@ -17,6 +18,7 @@ import (
 
 // watchRound looks at the host, and returns the state that follows. It runs beside Step.
 func (h *Executor) watchRound(ctx context.Context, j *converge.Journal, sets []converge.InstalledSet, r watchRound) watchRound {
+	defer garbage.Allow()()
 	if starting, _ := h.hands.checks.Starting(ctx); starting != "" {
 		return r // somebody rebooted the host
 	}

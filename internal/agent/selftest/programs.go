@@ -58,7 +58,7 @@ var programs = []program{
 	{name: "apt-cache", on: "deb"}, {name: "apt-mark", on: "deb"},
 	{name: "dpkg", on: "deb", parsed: []string{"--abort-after=1 --auto-deconfigure --force-confold --force-depends --verify-format=rpm"},
 		listed: "--configure --set-selections --unpack --verify"},
-	{name: "dpkg-query", on: "deb", listed: "--control-path --listfiles --search --show --showformat --status"},
+	{name: "dpkg-query", on: "deb", listed: "--listfiles --search --show --showformat --status"},
 	{name: "dpkg-deb", on: "deb", listed: "--contents --field --info"},
 
 	{name: "rpm", on: "rpm", parsed: []string{

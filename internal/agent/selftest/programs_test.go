@@ -19,7 +19,7 @@ import (
 
 // notCalls are the sources whose options belong to no program of the table.
 var notCalls = []string{
-	"agent/selftest/", "agent/agenttest/", "host/drain/draintest/",
+	"agent/selftest/", "agent/agenttest/", "host/drain/draintest/", "host/systemdtest/",
 	"agent/agentcmd/", "host/exchange/host.go", "host/probe/battery.go", // the agent's own flags
 	"host/boot/grubmenu.go", "host/boot/grubeval.go", "host/boot/bls.go", // they parse GRUB's menu
 	"host/configtest/programs.go", // each service's own program, with the options of its unit

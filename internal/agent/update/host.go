@@ -29,7 +29,7 @@ func OfThisHost(c Config) *Updater {
 		facts, err := probe.Facts("/")
 		return facts.Platform(), err
 	}}
-	o := pkgmgr.Options{Root: "/", Run: boot.Here, Ask: boot.Here, LockWait: 10 * time.Second, Log: c.Log,
+	o := pkgmgr.Options{Root: "/", Run: boot.Here, Ask: pkgdb.Remembering("/", boot.Here), LockWait: 10 * time.Second, Log: c.Log,
 		Cache: pkgmgr.Cache{Dir: filepath.Join(c.State, "packages"), Limit: c.CacheMB << 20}}
 	if systemd := unit.OfThisHost(); systemd != nil {
 		h.Services, h.Ends, h.Outages, h.Origins, o.Run = systemd, systemd, systemd.Outages, origins{systemd, pkgdb.Database{Root: "/", Format: format, Ask: boot.Here}}, boot.PackageManager

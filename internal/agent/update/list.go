@@ -110,7 +110,7 @@ func (u *Updater) Follow(ctx context.Context, interval time.Duration, running st
 	var listAt time.Time
 	var stale error
 	refreshAt, answered := u.firstRefresh(), u.lastOrder()
-	for first := true; first || wait.For(ctx, u.wake, interval) || ctx.Err() == nil; first = false {
+	for first := true; first || wait.For(ctx, u.wake, wait.Aligned(interval)) || ctx.Err() == nil; first = false {
 		if u.expected.Load() != nil && !stopped() {
 			u.downloadExpected(ctx)
 		}
@@ -214,6 +214,8 @@ func (u *Updater) refresh(ctx context.Context) error {
 func (u *Updater) list(ctx context.Context, running string) (p wire.Updates) {
 	ctx, cancel := context.WithTimeout(ctx, listLimit)
 	defer cancel()
+	ctx, end := u.forListing(ctx)
+	defer end()
 	if kept := u.store.cached(u.Cache, u.allowed().Watched...); len(kept) > 0 { // first, because the list says which versions are cached
 		if err := u.Manager.Prune(append(kept, u.downloaded.Transaction)...); err != nil {
 			u.Log.Warn("cannot shrink the package cache", "err", err)

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/afloat-project/afloat/internal/base/reason"
+	"github.com/afloat-project/afloat/internal/host/boot"
 	"github.com/afloat-project/afloat/internal/host/pkgmgr"
 	"github.com/afloat-project/afloat/internal/host/support"
 	"github.com/afloat-project/afloat/internal/model/packages"
@@ -71,6 +72,8 @@ func (u *Updater) allowedOf(ctx context.Context, set *packages.Set, resolve func
 	allowed := *set
 	allowed.Packages = slices.DeleteFunc(slices.Clone(set.Packages), excluded)
 	allowed.Dependencies = slices.DeleteFunc(slices.Clone(set.Dependencies), excluded)
+	ctx, end := boot.InOneUnit(ctx)
+	defer end()
 	t, err := resolve(ctx, &allowed)
 	for _, p := range set.Packages {
 		if err == nil && excluded(p) {

@@ -14,6 +14,7 @@ import (
 
 	"github.com/afloat-project/afloat/internal/agent/converge"
 	"github.com/afloat-project/afloat/internal/agent/guard"
+	"github.com/afloat-project/afloat/internal/base/garbage"
 	"github.com/afloat-project/afloat/internal/base/reason"
 	"github.com/afloat-project/afloat/internal/base/wait"
 	"github.com/afloat-project/afloat/internal/host/boot"
@@ -133,6 +134,7 @@ func (u *Updater) exclusive(ctx context.Context, f func() error) error {
 	select {
 	case u.manager <- struct{}{}:
 		defer func() { <-u.manager }()
+		defer garbage.Allow()()
 		return f()
 	case <-ctx.Done():
 		return context.Cause(ctx)

@@ -62,5 +62,17 @@ func Poll(ctx context.Context, interval time.Duration) func(yield func() bool) {
 	}
 }
 
+// started is the origin of Aligned.
+var started = time.Now()
+
+// Aligned returns the time until the next multiple of an interval since this process started. Loops that sleep for so long
+// wake together, and waking an idle process costs more than most of them do.
+func Aligned(interval time.Duration) time.Duration {
+	if interval <= 0 {
+		return interval
+	}
+	return interval - time.Since(started)%interval
+}
+
 // Jitter varies a period by 10%, so that a fleet does not reach an outside service at once.
 func Jitter(d time.Duration) time.Duration { return d - d/10 + rand.N(d/5+1) }

@@ -2,14 +2,12 @@ package boot
 
 import (
 	"context"
-	"crypto/rand"
 	"fmt"
 	"strings"
 	"time"
 
 	"github.com/afloat-project/afloat/internal/base/subprocess"
 	"github.com/afloat-project/afloat/internal/base/wait"
-	"github.com/afloat-project/afloat/internal/host/transient"
 )
 
 const detachedPrefix = "afloat-packages-"
@@ -35,7 +33,9 @@ func (d *Detached) Run(ctx context.Context, name string, args ...string) (string
 			return "", err
 		}
 		defer release()
-		argv = transient.Command(detachedPrefix+strings.ToLower(rand.Text())+".service", packageUnitOptions(name), proxied[0], proxied[1:]...)
+		unit := packageUnit(name, proxied)
+		unit.Name = newUnitName(detachedPrefix)
+		argv = bySystemdRun(unit)
 	}
 	out, err := run(ctx, subprocess.Detached, argv)
 	d.idle = err == nil

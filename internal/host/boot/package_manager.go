@@ -5,7 +5,9 @@ import (
 	"os"
 	"strconv"
 	"strings"
+	"time"
 
+	"github.com/afloat-project/afloat/internal/host/sdbus"
 	"github.com/afloat-project/afloat/internal/host/transient"
 )
 
@@ -22,14 +24,25 @@ func PackageManager(ctx context.Context, name string, args ...string) (string, e
 		return "", called(err, name, args)
 	}
 	defer release()
-	out, err := runUnit(ctx, packageUnitOptions(name), argv)
+	session, _ := ctx.Value(sessionKey{}).(*transient.Session)
+	out, err := runUnit(ctx, packageUnit(name, argv), session)
 	return out, called(err, name, args)
 }
 
-// packageUnitOptions let a unit end with its program, and leave other processes running, as
+type sessionKey struct{}
+
+// InOneUnit returns a context in which the programs of PackageManager share a unit, until end is called. It is for
+// queries and downloads: when one program is interrupted, all that the earlier ones have left is killed too.
+func InOneUnit(ctx context.Context) (shared context.Context, end func()) {
+	session := &transient.Session{Manager: sdbus.System, Service: packageUnit("the package manager's queries", nil)}
+	session.Service.Name = newUnitName(UnitPrefix)
+	return context.WithValue(ctx, sessionKey{}, session), session.Close
+}
+
+// packageUnit returns a unit that ends with its program, and leaves other processes running, as
 // apt-daily-upgrade.service does. A shutdown waits for the program.
-func packageUnitOptions(name string) []string {
-	return append(unitOptions(), "--property=KillMode=process", "--property=TimeoutStopSec=15min", "--description=afloat runs "+name)
+func packageUnit(name string, argv []string) sdbus.Service {
+	return sdbus.Service{Description: "afloat runs " + name, Command: argv, Environment: programEnv, KeepsChildren: true, StopLimit: 15 * time.Minute}
 }
 
 // proxyVariables returns the proxy variables of this process. apt reads only the lower-case names, so

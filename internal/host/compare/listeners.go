@@ -73,26 +73,30 @@ func (h *Host) sockets() (sockets, error) {
 	if text, err := safefile.ReadFile(filepath.Join(h.Root, "proc/sys/net/ipv4/ip_local_port_range")); err == nil {
 		_, _ = fmt.Sscan(string(text), &s.low, &s.high) // the defaults stay
 	}
-	var errs []error
-	for _, protocol := range []string{"tcp", "udp"} {
-		errs = append(errs, procnet.Each(h.Root, protocol, func(row procnet.Socket) bool { return s.addInternet(protocol, row) }))
+	listening, errTCP := procnet.Listeners(h.Root)
+	for _, row := range listening {
+		s.addInternet("tcp", row)
 	}
+	errUDP := procnet.Each(h.Root, "udp", func(row procnet.Socket) bool {
+		if s.servesUDP(row) {
+			s.addInternet("udp", row)
+		}
+		return true
+	})
 	s.lacksUnix = s.addUnix() != nil // the kernel may be unable to load unix_diag
-	return s, errors.Join(errs...)
+	return s, errors.Join(errTCP, errUDP)
 }
 
-// addInternet takes a socket, and reports whether more listeners can follow.
-func (s sockets) addInternet(protocol string, row procnet.Socket) (more bool) {
+// servesUDP reports whether a UDP socket is that of a server.
+func (s sockets) servesUDP(row procnet.Socket) bool {
+	port := row.Local.Port()
+	ofDHCPClient, chosenByKernel := port == dhcpClient || port == dhcp6Client, port >= s.low && port <= s.high
+	return !ofDHCPClient && !chosenByKernel && row.State == procnet.Unconnected
+}
+
+// addInternet takes a listening socket.
+func (s sockets) addInternet(protocol string, row procnet.Socket) {
 	at := row.Local
-	switch {
-	case protocol == "tcp" && row.State != procnet.Listening:
-		return false
-	case protocol == "udp":
-		client := at.Port() == dhcpClient || at.Port() == dhcp6Client || at.Port() >= s.low && at.Port() <= s.high
-		if client || row.State != procnet.Unconnected {
-			return true
-		}
-	}
 	open := socket{name: fmt.Sprintf("%s:%d", protocol, at.Port())}
 	if at.Addr().IsLoopback() {
 		open.name = fmt.Sprintf("%s:localhost:%d", protocol, at.Port())
@@ -100,7 +104,6 @@ func (s sockets) addInternet(protocol string, row procnet.Socket) (more bool) {
 		open.address = at.Addr().String()
 	}
 	s.byInode[row.Inode], s.bound[row.Inode] = open, Bound{Socket: software.Socket{Network: protocol, Address: at}, Waiting: row.Received}
-	return true
 }
 
 // maxDescriptors bounds the search in a process. Listeners are opened early, so they have low numbers.

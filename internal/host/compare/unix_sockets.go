@@ -8,6 +8,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/afloat-project/afloat/internal/base/lazy"
+	"github.com/afloat-project/afloat/internal/host/procnet"
 	"github.com/afloat-project/afloat/internal/model/software"
 )
 
@@ -31,7 +32,7 @@ func (s sockets) addUnix() error {
 	request[0] = unix.AF_UNIX
 	binary.NativeEndian.PutUint32(request[statesAt:], listening)
 	binary.NativeEndian.PutUint32(request[showAt:], showName|showFile|showQueue)
-	return askKernel(unix.NETLINK_SOCK_DIAG, unix.SOCK_DIAG_BY_FAMILY, request, func(answer []byte) {
+	return procnet.Dump(unix.NETLINK_SOCK_DIAG, unix.SOCK_DIAG_BY_FAMILY, request, func(answer []byte) {
 		if len(answer) < answerSize {
 			return
 		}

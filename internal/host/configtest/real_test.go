@@ -60,7 +60,7 @@ systemctl daemon-reload
 
 func TestRealPrograms(t *testing.T) {
 	if units := os.Getenv("AFLOAT_TEST_UNITS"); units != "" { // this is the child in the sandbox
-		failed, err := (&Tester{Root: "/", Ask: boot.Here, Run: boot.BySystemd, ReadOnly: boot.ReadOnly}).Test(t.Context(), strings.Fields(units))
+		failed, err := (&Tester{Root: "/", Ask: boot.Here, Run: boot.BySystemd, ReadOnly: (&boot.SharedUnits{ReadOnly: true}).Run}).Test(t.Context(), strings.Fields(units))
 		for _, f := range failed {
 			fmt.Print(f.Unit, " ")
 		}
@@ -111,7 +111,7 @@ func TestRealPrograms(t *testing.T) {
 		for i in $(seq 300); do pg_isready -q -p 5440 && [ -s /srv/second/pid ] && [ -s /srv/wrapped/pid ] && break; sleep 0.1; done`)
 	state := "systemctl is-active " + list + "; systemctl show -p MainPID " + list + "; cat /run/nginx.pid /run/php/*.pid /srv/second/pid; ls /run/php"
 	before := shell(t, state)
-	tester := Tester{Root: "/", Dir: t.TempDir(), Ask: boot.Here, Run: boot.BySystemd, ReadOnly: boot.ReadOnly}
+	tester := Tester{Root: "/", Dir: t.TempDir(), Ask: boot.Here, Run: boot.BySystemd, ReadOnly: (&boot.SharedUnits{ReadOnly: true}).Run}
 
 	shell(t, "rm /srv/second/log")
 	if failed, err := tester.Test(t.Context(), units); len(failed) > 0 || err != nil {

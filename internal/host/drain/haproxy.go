@@ -161,7 +161,11 @@ func (s Server) rowsFrom(ctx context.Context, ask func(context.Context, string) 
 	if err != nil {
 		return nil, nil, fmt.Errorf("invalid be_id %.50q in the response", row["be_id"])
 	}
-	stats, err := ask(ctx, fmt.Sprintf("show stat #%d 4 -1", id))
+	server, err := strconv.Atoi(row["srv_id"])
+	if err != nil {
+		server = -1 // all of them
+	}
+	stats, err := ask(ctx, fmt.Sprintf("show stat #%d 4 %d", id, server))
 	if err != nil {
 		return nil, nil, err
 	}
@@ -198,6 +202,9 @@ func stateRow(text, name string) (map[string]string, error) {
 	columns := strings.Fields(strings.TrimPrefix(names, "#"))
 	var found map[string]string
 	for line := range strings.Lines(rows) {
+		if !strings.Contains(line, name) { // a backend may have thousands of others
+			continue
+		}
 		if row := named(columns, strings.Fields(line)); row["srv_name"] == name {
 			if found != nil { // commands would reach only the first
 				return nil, errors.New("the backend has several servers with this name; give each a unique name in HAProxy's configuration")

@@ -21,6 +21,8 @@ const (
 	byItself = `_SYSTEMD_SLICE=system-systemd\x2dcoredump.slice`
 )
 
+var coredumpPrograms = []string{"usr/lib/systemd/systemd-coredump", "lib/systemd/systemd-coredump"}
+
 // Dumps says how often programs have dumped core lately, by the unit they were of. Where
 // systemd-coredump does not look after them there are none.
 func (h *Host) Dumps(ctx context.Context, within time.Duration) (map[string]int, error) {
@@ -40,6 +42,9 @@ func (h *Host) Dumps(ctx context.Context, within time.Duration) (map[string]int,
 
 // dumped returns the core dumps of the services' own processes.
 func (h *Host) dumped(ctx context.Context, run boot.Runner, since time.Time) (crashes []crash, err error) {
+	if Stamp(h.Root, coredumpPrograms) == "" { // Debian and Ubuntu do not install it by default
+		return nil, nil
+	}
 	records, err := readJournal(ctx, run, since, "COREDUMP_UNIT,COREDUMP_UID,COREDUMP_EXE", dumped, byItself)
 	byUnit := map[string][]journalRecord{}
 	for _, r := range records {

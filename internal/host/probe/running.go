@@ -81,7 +81,7 @@ func (r *running) read(processes []systemd.Process, files *fileCache) error {
 		if files.spent() {
 			break
 		}
-		maps, err := safefile.Bytes(filepath.Join(p.Dir, "maps"), maxMaps)
+		maps, err := safefile.OfKernel(filepath.Join(p.Dir, "maps"), maxMaps)
 		if errors.Is(err, fs.ErrPermission) {
 			return fmt.Errorf("find services that need a restart: %w", err)
 		}

@@ -35,7 +35,7 @@ func (h *Host) checkers(q signals.Query) []checkerOf {
 	all := []checkerOf{
 		{signals.NextStart, nextStart{h}},
 		{signals.Answer, &answer.Checker{Root: h.Root, MayBeLost: excused}},
-		{signals.WayIn, wayin.Checker{Root: h.Root, Ask: h.Ask, ReadOnly: h.ReadOnly}},
+		{signals.WayIn, wayin.Checker{Root: h.Root, Ask: h.Ask, ReadOnly: h.ReadOnly, Passes: &h.logins}},
 		{signals.Workloads, h.workloads()},
 	}
 	return slices.DeleteFunc(all, func(c checkerOf) bool { return q.Skip.HasKind(c.kind) })

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/afloat-project/afloat/internal/base/safefile"
+	"github.com/afloat-project/afloat/internal/host/boot"
 	systemd "github.com/afloat-project/afloat/internal/host/unit"
 	"github.com/afloat-project/afloat/internal/model/restart"
 )
@@ -34,7 +35,7 @@ func (h *Host) Stale() ([]Stale, error) {
 	}
 	var found []Stale
 	for _, name := range slices.Sorted(maps.Keys(all)) {
-		if systemd.OfUser(name) || name == restart.Manager {
+		if systemd.OfUser(name) || name == restart.Manager || strings.HasPrefix(name, boot.UnitPrefix) {
 			continue
 		}
 		end := time.Now().Add(readLimit)

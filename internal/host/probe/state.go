@@ -18,6 +18,7 @@ import (
 	"github.com/afloat-project/afloat/internal/base/lazy"
 	"github.com/afloat-project/afloat/internal/base/safefile"
 	"github.com/afloat-project/afloat/internal/host/boot"
+	"github.com/afloat-project/afloat/internal/host/wayin"
 	"github.com/afloat-project/afloat/internal/model/restart"
 	"github.com/afloat-project/afloat/internal/model/verdict"
 )
@@ -37,6 +38,7 @@ type Host struct {
 	survey         surveyCache
 	restored       restoredCache
 	threads        threadLog
+	logins         wayin.Passes
 	kernelCheck    atomic.Pointer[kernelCheck]
 	microcodeCheck atomic.Pointer[microcodeCheck]
 	booted         atomic.Bool // systemd has finished starting, which lasts until the next boot
@@ -47,7 +49,7 @@ func OfThisHost(program string) *Host {
 	if _, err := os.Stat("/run/systemd/system"); err != nil { // see sd_booted(3)
 		return &Host{Root: "/", Ask: boot.Here, Run: boot.Here, Bare: true, Program: program}
 	}
-	return &Host{Root: "/", Ask: boot.Here, Run: boot.BySystemd, ReadOnly: boot.ReadOnly, Program: program}
+	return &Host{Root: "/", Ask: boot.Here, Run: (&boot.SharedUnits{}).Run, ReadOnly: (&boot.SharedUnits{ReadOnly: true}).Run, Program: program}
 }
 
 // State is what of a host has to be the same after a reboot.
@@ -65,7 +67,7 @@ var onDemandMount = lazy.Regexp(`^(/var/lib/snapd)?/snap/|^/var/snap/|^/run/(sna
 
 // State says how the host is now.
 func (h *Host) State(ctx context.Context) (State, error) {
-	mounts, err := h.units(ctx, "--state=active", "*mount") // also automounts
+	mounts, err := h.show(ctx, mountProperties, "--state=active", "*mount") // also automounts
 	if err != nil {
 		return State{}, err
 	}
@@ -154,9 +156,15 @@ type unit map[string]string
 
 const properties = "Id,ActiveState,SubState,Type,UnitFileState,FragmentPath,Transient,Where,What,TriggeredBy,WantedBy,RequiredBy,BoundBy,ConsistsOf,MainPID"
 
-// units returns the units that patterns and options of "systemctl show" select. Select few: systemd
-// sends several hundred properties of each, whichever are asked for.
+// mountProperties are those that State needs. It reads them four times in each update.
+const mountProperties = "Id,ActiveState,FragmentPath,Transient,Where,TriggeredBy,WantedBy,RequiredBy"
+
+// units returns the units that patterns and options of "systemctl show" select.
 func (h *Host) units(ctx context.Context, selection ...string) ([]unit, error) {
+	return h.show(ctx, properties, selection...)
+}
+
+func (h *Host) show(ctx context.Context, properties string, selection ...string) ([]unit, error) {
 	if h.Bare {
 		return nil, nil
 	}

@@ -1,4 +1,4 @@
-// Package procnet reads the socket tables in /proc/net.
+// Package procnet reads the kernel's socket tables, from /proc/net and over netlink.
 package procnet
 
 import (

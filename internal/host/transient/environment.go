@@ -23,7 +23,7 @@ func NewEnvironment(variables []string) (*Environment, error) {
 	for _, variable := range variables {
 		if assignment.MatchString(variable) {
 			// With "command", a variable that the shell keeps read-only does not end it.
-			script.WriteString("command export '" + strings.ReplaceAll(variable, "'", `'\''`) + "' 2>/dev/null\n")
+			script.WriteString("command export " + Quote(variable) + " 2>/dev/null\n")
 		}
 	}
 	file, err := inMemory(script.String())

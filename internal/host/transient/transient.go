@@ -3,14 +3,17 @@
 //
 // No file descriptor is passed to systemd. "systemd-run --pipe" would send them over D-Bus, and
 // Red Hat's policy does not let the bus touch a service's pipes. The unit instead opens the standard
-// streams of the waiting systemd-run through /proc.
+// streams of the waiting process through /proc.
 //
 // Every unit starts with env(1). Its type is bin_t, so the unit gets the same domain as the agent's
 // own service, and may use its pipes. A script below /etc would otherwise stay in systemd's domain,
 // which may not use the network freely.
 package transient
 
-import "strings"
+import (
+	"slices"
+	"strings"
+)
 
 const (
 	// launch tells the unit the process ID of systemd-run, which the shell becomes.
@@ -28,9 +31,22 @@ const (
 func Command(unit string, options []string, program string, args ...string) []string {
 	argv := []string{"/bin/sh", "-c", launch, "afloat", "--quiet", "--collect", "--wait",
 		"--unit=" + unit, "--description=afloat runs " + program, "--property=StandardOutput=null"}
-	argv = append(append(argv, options...), "--")
-	for _, word := range append([]string{"/usr/bin/env", "/bin/sh", "-c", attach, "afloat", program}, args...) {
+	return slices.Concat(argv, options, []string{"--"}, inShell(attach, append([]string{program}, args...)))
+}
+
+// inShell returns a unit's command that runs a script with some arguments.
+func inShell(script string, args []string) (argv []string) {
+	for _, word := range append([]string{"/usr/bin/env", "/bin/sh", "-c", script, "afloat"}, args...) {
 		argv = append(argv, strings.ReplaceAll(word, "$", "$$")) // systemd expands variables in arguments
 	}
 	return argv
+}
+
+// Quote returns some words as a shell reads them.
+func Quote(words ...string) string {
+	quoted := make([]string, len(words))
+	for i, word := range words {
+		quoted[i] = "'" + strings.ReplaceAll(word, "'", `'\''`) + "'"
+	}
+	return strings.Join(quoted, " ")
 }

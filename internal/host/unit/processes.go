@@ -47,8 +47,7 @@ func Processes(root string) (map[string][]Process, error) {
 			continue
 		}
 		p := Process{PID: pid, Dir: filepath.Join(root, "proc", entry.Name())}
-		groups, _ := safefile.ReadFile(filepath.Join(p.Dir, "cgroup")) // it may have ended
-		name := ofCgroups(string(groups), tops)
+		name := ofCgroups(p.file("cgroup"), tops)
 		if name == "" {
 			continue
 		}
@@ -68,7 +67,7 @@ var realUser = lazy.Regexp(`(?m)^Uid:\t(\d+)`)
 
 // file returns one of the process's files in /proc, or "" if the process has ended.
 func (p Process) file(name string) string {
-	text, _ := safefile.Bytes(filepath.Join(p.Dir, name), 1<<20)
+	text, _ := safefile.OfKernel(filepath.Join(p.Dir, name), 1<<20)
 	return string(text)
 }
 

@@ -101,7 +101,7 @@ func (s *Service) Status() *wire.Vendor {
 
 // Follow keeps Status current until ctx ends. stopped reports whether the stop file exists.
 func (s *Service) Follow(ctx context.Context, interval time.Duration, stopped func() bool) {
-	for first := true; first || wait.Sleep(ctx, interval) == nil; first = false {
+	for first := true; first || wait.Sleep(ctx, wait.Aligned(interval)) == nil; first = false {
 		s.locked(ctx, func(ctx context.Context) {
 			ctx, cancel := context.WithCancel(ctx)
 			defer cancel()

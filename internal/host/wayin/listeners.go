@@ -32,12 +32,10 @@ func (l listener) mayAccept(to netip.AddrPort) bool {
 
 // listeners returns those of the host's network namespace.
 func (c Checker) listeners() (all []listener, err error) {
-	err = procnet.Each(c.Root, "tcp", func(s procnet.Socket) bool {
-		if s.State == procnet.Listening {
-			all = append(all, listener{s.Local, "socket:[" + s.Inode + "]"})
-		}
-		return s.State == procnet.Listening
-	})
+	sockets, err := procnet.Listeners(c.Root)
+	for _, s := range sockets {
+		all = append(all, listener{s.Local, "socket:[" + s.Inode + "]"})
+	}
 	return all, err
 }
 

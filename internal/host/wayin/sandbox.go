@@ -52,13 +52,20 @@ func (c Checker) runSteps(ctx context.Context, service string, steps []step) (re
 		number, ends := strings.CutPrefix(line, "afloat-step ")
 		status, err := strconv.Atoi(strings.TrimSpace(number))
 		if !ends || err != nil || len(results) == len(steps) {
-			output.WriteString(line)
+			if !isFoundLibrary(line) {
+				output.WriteString(line)
+			}
 			continue
 		}
 		results = append(results, stepResult{steps[len(results)], status, output.String()})
 		output.Reset()
 	}
 	return results, nil
+}
+
+// isFoundLibrary reports whether a line is the loader's "\tlibc.so.6 => /lib/libc.so.6 (0x7f...)". They are most of the output.
+func isFoundLibrary(line string) bool {
+	return strings.HasPrefix(line, "\t") && strings.Contains(line, " (0x") && strings.HasSuffix(line, ")\n")
 }
 
 func (r stepResult) state() signals.State {

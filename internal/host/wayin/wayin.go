@@ -24,6 +24,8 @@ type Checker struct {
 	Root string
 	// Ask runs systemctl. ReadOnly runs a program as root on a read-only file system. Without it, only sshd is checked.
 	Ask, ReadOnly boot.Runner
+	// Passes, if set, saves tests of PAM that could only repeat their result.
+	Passes *Passes
 }
 
 // target is the Target of a reading. One of its fields is set.

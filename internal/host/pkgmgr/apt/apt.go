@@ -9,6 +9,7 @@ package apt
 import (
 	"context"
 	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 
@@ -35,8 +36,21 @@ var common = []string{
 
 // apt runs apt-get or apt-cache.
 func (m manager) apt(ctx context.Context, program string, args ...string) (string, error) {
-	out, err := m.Run(ctx, program, slices.Concat(args, common)...)
+	out, err := m.Run(ctx, program, slices.Concat(args, common, m.indexOptions(ctx))...)
 	return out, explain(out, err)
+}
+
+// indexOptions give apt an index in the scratch directory if the host keeps none, as images for containers do.
+// Each call would otherwise spend a second or more on building it in memory. The view has no index.
+func (m manager) indexOptions(ctx context.Context) []string {
+	dir := pkgmgr.Scratch(ctx)
+	if dir == "" || m.view {
+		return nil
+	}
+	if _, err := os.Stat(m.Path("var/cache/apt/pkgcache.bin")); err == nil {
+		return nil
+	}
+	return []string{"-o", "Dir::Cache::pkgcache=" + filepath.Join(dir, "pkgcache.bin")}
 }
 
 func (m manager) Refresh(ctx context.Context) error {

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/afloat-project/afloat/internal/host/pkgmgr"
+	"github.com/afloat-project/afloat/internal/host/transient"
 )
 
 // dpkg runs dpkg for the repairs that apt cannot do.
@@ -85,10 +86,10 @@ func (all settings) list(key string) (values []string) {
 func (all settings) script(args []string) string {
 	var b strings.Builder
 	hook := func(list, input, command string) {
-		fmt.Fprintf(&b, "%ssh -c %s || { echo 'E: a hook in %s failed' >&2; exit 100; }\n", input, quote(command), list)
+		fmt.Fprintf(&b, "%ssh -c %s || { echo 'E: a hook in %s failed' >&2; exit 100; }\n", input, transient.Quote(command), list)
 	}
 	if path := all.value(pathSetting); path != "" {
-		b.WriteString("export PATH=" + quote(path) + "\n")
+		b.WriteString("export PATH=" + transient.Quote(path) + "\n")
 	}
 	b.WriteString("cd /\n")
 	for _, command := range all.list("DPkg::Pre-Invoke") {
@@ -97,12 +98,12 @@ func (all settings) script(args []string) string {
 	if i := slices.Index(args, "--unpack"); i >= 0 {
 		for _, command := range all.list("DPkg::Pre-Install-Pkgs") {
 			if all.takesFileList(command) {
-				hook("DPkg::Pre-Install-Pkgs", `printf '%s\n' `+quote(args[i+1:]...)+" | ", command)
+				hook("DPkg::Pre-Install-Pkgs", `printf '%s\n' `+transient.Quote(args[i+1:]...)+" | ", command)
 			}
 		}
 	}
 	dpkg := slices.Concat([]string{cmp.Or(all.value("Dir::Bin::dpkg"), "dpkg")}, all.list("DPkg::Options"), []string{"--force-confold"}, args)
-	fmt.Fprintf(&b, "(cd %s && exec %s)\nstatus=$?\n", quote(cmp.Or(all.value("DPkg::Run-Directory"), "/")), quote(dpkg...))
+	fmt.Fprintf(&b, "(cd %s && exec %s)\nstatus=$?\n", transient.Quote(cmp.Or(all.value("DPkg::Run-Directory"), "/")), transient.Quote(dpkg...))
 	for _, command := range all.list("DPkg::Post-Invoke") {
 		hook("DPkg::Post-Invoke", "", command)
 	}
@@ -115,12 +116,4 @@ func (all settings) takesFileList(command string) bool {
 	program, _, _ := strings.Cut(command, " ")
 	options := "DPkg::Tools::Options::" + program
 	return cmp.Or(all.value(options+"::Version"), "1") == "1" && cmp.Or(all.value(options+"::InfoFD"), "0") == "0"
-}
-
-func quote(words ...string) string {
-	quoted := make([]string, len(words))
-	for i, word := range words {
-		quoted[i] = "'" + strings.ReplaceAll(word, "'", `'\''`) + "'"
-	}
-	return strings.Join(quoted, " ")
 }

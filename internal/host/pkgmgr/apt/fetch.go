@@ -110,7 +110,7 @@ func (m manager) adopt(ctx context.Context, p packages.Package) {
 	if _, err := os.Stat(path); err != nil {
 		return
 	}
-	files, errFiles := m.controlFiles(ctx, p)
+	files, errFiles := m.controlFiles(p)
 	want, errWant := safefile.Bytes(files["md5sums"], maxControlFile)
 	got, errGot := m.Ask(ctx, "dpkg-deb", "--info", path, "md5sums")
 	_, errData := m.Ask(ctx, "dpkg-deb", "--contents", path)

@@ -2,7 +2,6 @@ package apt
 
 import (
 	"archive/tar"
-	"compress/gzip"
 	"context"
 	"crypto/md5"
 	"encoding/hex"
@@ -11,12 +10,15 @@ import (
 	"io"
 	"io/fs"
 	"maps"
+	"math"
 	"os"
 	"path"
 	"slices"
 	"strings"
 	"syscall"
 	"time"
+
+	"github.com/klauspost/compress/gzip"
 
 	"github.com/afloat-project/afloat/internal/base/lazy"
 	"github.com/afloat-project/afloat/internal/base/safefile"
@@ -33,14 +35,35 @@ var (
 )
 
 // controlFiles returns the paths of an installed package's scripts and other control files, by name.
-func (m manager) controlFiles(ctx context.Context, p packages.Package) (map[string]string, error) {
-	out, err := m.Ask(ctx, "dpkg-query", "--control-path", p.Name+":"+p.Arch)
+// Like "dpkg-query --control-path", it omits the two that belong to dpkg's database.
+func (m manager) controlFiles(p packages.Package) (map[string]string, error) {
+	dir := m.Path("var/lib/dpkg/info")
+	names, err := safefile.Names(dir, math.MaxInt32)
+	owner := p.Name
+	if slices.Contains(names, qualified(p)+".list") { // it is "Multi-Arch: same"
+		owner = qualified(p)
+	}
 	files := map[string]string{}
-	for file := range strings.Lines(out) {
-		file = strings.TrimSpace(file)
-		files[strings.TrimPrefix(path.Ext(file), ".")] = file
+	for _, name := range names {
+		kind, hasPrefix := strings.CutPrefix(name, owner+".")
+		isOwn := hasPrefix && !strings.Contains(kind, ".") // python3.11.postinst is not python3's
+		ofDatabase := kind == "list" || kind == "conffiles"
+		if isOwn && !ofDatabase {
+			files[kind] = path.Join(dir, name)
+		}
 	}
 	return files, err
+}
+
+// statusOf returns an installed package's entry in dpkg's database. It asks for all entries, because Ask may remember that answer.
+func (m manager) statusOf(ctx context.Context, p packages.Package) (string, error) {
+	all, err := m.Ask(ctx, "dpkg-query", "--status")
+	for stanza := range strings.SplitSeq(strings.TrimSpace(all), "\n\n") {
+		if err == nil && strings.HasPrefix(stanza, "Package: "+p.Name+"\n") && fieldsOf(stanza)["Architecture"] == p.Arch {
+			return stanza + "\n", nil
+		}
+	}
+	return m.Ask(ctx, "dpkg-query", "--status", qualified(p)) // the whole may exceed the limit of output
 }
 
 // repack writes a package file from the installed files of a package.
@@ -49,9 +72,9 @@ func (m manager) controlFiles(ctx context.Context, p packages.Package) (map[stri
 // them, so the update after a revert would overwrite them. repack leaves them out. dpkg then keeps both
 // the file and the checksum that marks it as edited.
 func (m manager) repack(ctx context.Context, out *os.File, p packages.Package) error {
-	status, errStatus := m.Ask(ctx, "dpkg-query", "--status", p.Name+":"+p.Arch)
+	status, errStatus := m.statusOf(ctx, p)
 	listing, errList := m.Ask(ctx, "dpkg-query", "--listfiles", p.Name+":"+p.Arch)
-	control, errControl := m.controlFiles(ctx, p)
+	control, errControl := m.controlFiles(p)
 	if err := errors.Join(errStatus, errList, errControl); err != nil {
 		return err
 	}

@@ -1,0 +1,31 @@
+package procnet
+
+import (
+	"net"
+	"net/netip"
+	"slices"
+	"testing"
+)
+
+func TestKernelNamesTheListenersOfItsTable(t *testing.T) {
+	l, err := new(net.ListenConfig).Listen(t.Context(), "tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer l.Close()
+	waiting, err := new(net.Dialer).DialContext(t.Context(), "tcp", l.Addr().String())
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer waiting.Close()
+	own := func(all []Socket, err error) []Socket {
+		if err != nil {
+			t.Fatal(err)
+		}
+		return slices.DeleteFunc(all, func(s Socket) bool { return s.Local != netip.MustParseAddrPort(l.Addr().String()) })
+	}
+	asked, read := own(askForListeners()), own(Listeners("/."))
+	if len(asked) != 1 || asked[0].Received != 1 || !slices.Equal(asked, read) {
+		t.Errorf("sock_diag has %+v, and the table %+v; want one listener with one waiting connection", asked, read)
+	}
+}

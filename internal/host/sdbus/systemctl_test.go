@@ -1,0 +1,134 @@
+package sdbus
+
+import (
+	"bufio"
+	"bytes"
+	"maps"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/google/go-cmp/cmp"
+
+	"github.com/afloat-project/afloat/internal/base/polltest"
+	"github.com/afloat-project/afloat/internal/host/systemdtest"
+)
+
+var testUnits = map[string]string{
+	"web.service":       "Wants=a\\x2db.service gone.service\nAfter=a\\x2db.service\n[Service]\nExecStart=-/bin/sleep 1000 1\n[Install]\nWantedBy=basic.target",
+	`a\x2db.service`:    "[Service]\nType=oneshot\nRemainAfterExit=yes\nExecStart=/bin/true\nExecStart=/bin/echo 'two words'",
+	"broken.service":    "[Service]\nType=oneshot\nExecStart=/bin/sh -c 'exit 3'",
+	"starting.service":  "[Service]\nType=oneshot\nExecStart=/bin/sleep 1000",
+	"waiting.service":   "After=starting.service\n[Service]\nExecStart=/bin/sleep 1000",
+	"unloaded.service":  "[Service]\nExecStart=/bin/true",
+	"listening.socket":  "[Socket]\nListenStream=%t/one\nListenDatagram=%t/two",
+	"listening.service": "[Service]\nExecStart=/bin/true",
+	"later.timer":       "[Timer]\nOnActiveSec=1h\nUnit=listening.service",
+}
+
+func systemctl(t *testing.T, args ...string) string {
+	t.Helper()
+	out, _ := exec.CommandContext(t.Context(), "systemctl", append([]string{"--user"}, args...)...).Output() // one unit fails to start
+	return string(out)
+}
+
+var lastRun = regexp.MustCompile(` ; start_time=.* }`)
+
+// normalized returns the units that "systemctl show" prints, without what this package leaves out or orders differently.
+func normalized(output string) (units []string) {
+	for block := range strings.SplitSeq(strings.TrimSpace(lastRun.ReplaceAllString(output, " }")), "\n\n") {
+		units = append(units, strings.Join(slices.Sorted(strings.SplitSeq(block, "\n")), "\n"))
+	}
+	return slices.Sorted(slices.Values(units))
+}
+
+func firstWords(output string) (words []string) {
+	for line := range strings.Lines(output) {
+		words = append(words, strings.Join(strings.Fields(line)[:4], " "))
+	}
+	return words
+}
+
+func TestAnswersAsSystemctlDoes(t *testing.T) {
+	socket, dir := systemdtest.Inside(t)
+	if socket == "" {
+		return
+	}
+	for name, text := range testUnits {
+		if err := os.WriteFile(filepath.Join(dir, name), []byte("[Unit]\nDefaultDependencies=no\n"+text+"\n"), 0o644); err != nil {
+			t.Fatal(err)
+		}
+	}
+	systemctl(t, "start", "web.service", "broken.service", "listening.socket", "later.timer")
+	systemctl(t, "start", "--no-block", "starting.service", "waiting.service")
+	if !polltest.Eventually(func() bool { return systemctl(t, "is-active", "starting.service") == "activating\n" }) {
+		t.Fatal("starting.service does not start")
+	}
+	m := Manager(socket)
+	all := "--property=" + strings.Join(slices.Compact(slices.Sorted(slices.Values(slices.Concat(ofAllUnits, slices.Concat(slices.Collect(maps.Values(ofTypes))...))))), ",")
+	for _, selection := range [][]string{
+		{"--", "web.service", `a\x2db.service`, "broken.service", "starting.service", "waiting.service", "gone.service"},
+		{"--all", "listening.socket", "later.timer", "basic.target"},
+		{"--state=active", "*mount"},
+		{"*ing*.socket", "*ing*.service"},
+		{"--all", "*ing*.service"},
+		{"none*.service"},
+	} {
+		args := append([]string{"show", all}, selection...)
+		got, answered := m.Systemctl(t.Context(), args)
+		if diff := cmp.Diff(normalized(systemctl(t, args...)), normalized(got)); diff != "" || !answered {
+			t.Errorf("show %v: answered %v (-systemctl +own):\n%s", selection, answered, diff)
+		}
+	}
+	for _, selection := range [][]string{{"--type=service"}, {"--state=failed"}, {"--type=service,socket", "--state=running,listening"}, {"--state=active,activating", "st*"}} {
+		args := append([]string{"list-units", "--plain", "--no-legend", "--full"}, selection...)
+		got, _ := m.Systemctl(t.Context(), args)
+		if diff := cmp.Diff(firstWords(systemctl(t, args...)), firstWords(got)); diff != "" || got == "" {
+			t.Errorf("list-units %v (-systemctl +own):\n%s", selection, diff)
+		}
+	}
+	for _, line := range []string{"show --property=Id unloaded.service", "show --property=Id web", "show --property=Id /run", "show --property=MemoryMax web.service",
+		"show --value --property=Id web.service", "show web.service", "show --property=Id", "list-units", "stop web.service", "is-system-running"} {
+		if out, answered := m.Systemctl(t.Context(), strings.Fields(line)); answered {
+			t.Errorf("%s: got %q, want it left to systemctl", line, out)
+		}
+	}
+}
+
+func TestNoAnswerWithoutSystemd(t *testing.T) {
+	if out, answered := Manager(t.TempDir()+"/private").Systemctl(t.Context(), []string{"is-system-running"}); answered {
+		t.Errorf("got %q", out)
+	}
+}
+
+func TestUnitThatChangesIsNotDescribed(t *testing.T) {
+	properties := []property{{}, {name: "ActiveState"}, {}}
+	if out, err := describe(properties, []value{{"1"}, {"active"}, {"1"}}); out != "ActiveState=active\n" || err != nil {
+		t.Errorf("got %q, %v", out, err)
+	}
+	if out, err := describe(properties, []value{{"1"}, {"active"}, {"2"}}); err == nil {
+		t.Errorf("got %q from two states of the unit", out)
+	}
+}
+
+func FuzzReadReply(f *testing.F) {
+	seed, _ := call{"/", "a.b", "C", "v", func(e *encoder) {
+		e.signature("as")
+		e.texts([]string{"a.service"})
+	}}.appendTo(nil, 1)
+	f.Add(seed)
+	f.Add(seed[:len(seed)-3])
+	f.Fuzz(func(t *testing.T, message []byte) {
+		r, err := readReply(bufio.NewReader(bytes.NewReader(message)))
+		if err != nil {
+			return
+		}
+		if v, err := valueOf(r.values("v")); err == nil && len(v) > len(message) {
+			t.Errorf("%d values in %d bytes", len(v), len(message))
+		}
+	})
+}
