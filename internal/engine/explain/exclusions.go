@@ -36,7 +36,8 @@ func PassedExclusions(s *state.State, v *inventory.Inventory, p *policy.Policy, 
 			if _, known := seen[set]; !known {
 				seen[set] = false
 				for _, e := range set.Entries() {
-					if other.Packages.Excludes(e.Name) || other.Packages.Excludes(e.Release.Source()) {
+					excluded := other.Packages.Excludes(e.Name) || other.Packages.Excludes(e.Release.Source())
+					if excluded && !e.Dependency { // a set offers every other pending update as a dependency, and few are needed
 						seen[set], names[e.Name] = true, true
 					}
 				}

@@ -122,7 +122,7 @@ func (s *Situation) cause(i int, want intent, leftOut *packages.LeftOut) Cause {
 	case u.Held && leftOut != nil && KindOf(leftOut.Code) == Failed: // the host has blocked it without a server
 		return Cause{Code: leftOut.Code, Detail: leftOut.Detail, Attention: security, OwnBlock: true}
 	case u.Held:
-		return Cause{Code: reason.PackageHeld, Detail: "excluded by the host (apt-mark hold, a pin or a version lock)"}
+		return Cause{Code: reason.PackageHeld, Detail: `excluded by the host (apt-mark hold, a pin, a version lock, or an undo that "afloat-agent unblock" ends)`}
 	case want.excludedBy != "" && !want.wanted:
 		return Cause{Code: reason.PackageExcluded, Detail: "excluded by policy " + want.excludedBy}
 	}
