@@ -282,6 +282,33 @@ steps:
     env: AFLOAT_POWER=100
     tests: {test/power: [all]}
 
+  # The benchmarks, at small sizes and on a busy machine. Their figures mean nothing here. bench-kpatch needs a
+  # kernel tree of 6 GB, so the tests in tools/bench/kpatch stand in for it.
+
+  - name: bench-server
+    minutes: 6
+    needs: [system, packages]
+    env: AFLOAT_SMALL=1 AFLOAT_SIM_HOSTS=5000 AFLOAT_HISTORY="20 200"
+    run: |
+      make --old-file={setup,build} bench-plan bench-history bench-changes bench-stop bench-updates bench-logs
+      make --old-file={setup,build} bench-loop bench-web bench-scale FLEET=500 AGENTS=60 PART=storm
+      make bench-gate FLAGS="-runs 5 -bad-runs 5"
+      make --old-file={setup,build} bench-idle FLAGS="-scrapes 1"
+    prints: bench idle_cpu_ratio
+  - name: bench-containers
+    minutes: 12
+    needs: [system, packages]
+    env: AFLOAT_HOSTS=2
+    run: make --old-file={setup,packages} bench-packages bench-downtime ROUNDS=1 PART=steps
+    prints: bench downtime_down_to_limit
+  - name: bench-kernel
+    minutes: 15
+    needs: [system, packages, kit]
+    run: |
+      make --old-file={setup,build} bench-build FLAGS="-part sizes,builds,guest,calls -rounds 1 -applies 1 -idle 0"
+      make --old-file={setup,build,packages} bench-publish bench-reboot ROUNDS=1
+    prints: bench publish_one_more_ratio
+
   # Samples of the random tests, on one core each. They include seeds that make test does not play.
 
   - name: year

@@ -13,6 +13,8 @@ CORPUS_SAMPLE ?= 0
 CUTS ?= 100
 # Where corpus and pictures write. Empty means their places in the repository.
 DOCS_OUT ?=
+# Further flags for the programs of bench-build, bench-apply, bench-call, bench-idle and bench-gate.
+FLAGS ?=
 FLEET ?= 100000
 FUZZTIME ?= 30s
 HOSTS ?= 300
@@ -171,17 +173,17 @@ bench-applier:
 # A build has a fixed cost of 396 ms, uses 275 MB, and compares objects at 71 MB/s. A patch of 100 files builds in 142 s, and
 # loads in 8 to 13 s.
 bench-build: setup build bench-applier ## Measure the sizes of the programs, and the build of a live patch against the compiler alone
-	$(GO) run ./tools/bench -part sizes,builds,many
+	$(GO) run ./tools/bench -part sizes,builds,many $(FLAGS)
 
 # A signature check and two synced writes alone take 1.19 times the bare load.
 bench-apply: setup build bench-applier ## Compare the agent's apply with a bare module load, in a guest
-	$(GO) run ./tools/bench -part guest
+	$(GO) run ./tools/bench -part guest $(FLAGS)
 
 bench-call: setup build bench-applier ## Count the instructions that a live patch adds to each call of a function, in a guest
-	$(GO) run ./tools/bench -part calls
+	$(GO) run ./tools/bench -part calls $(FLAGS)
 
 bench-idle: setup build ## Compare the idle agent's processor time and memory with the node exporter's
-	$(GO) run ./tools/bench/idle
+	$(GO) run ./tools/bench/idle $(FLAGS)
 
 bench-logs: ## Check that a log of 5 GB, which grows by 10,000 lines a second, adds at most 2 processor-seconds and 20 MB to a run (2 GB of disk)
 	@$(call benchmark,internal/agent/hints,LargeLog) | $(figures)
@@ -189,16 +191,15 @@ bench-logs: ## Check that a log of 5 GB, which grows by 10,000 lines a second, a
 bench-reboot: setup packages ## Compare a host's time out of rotation for a reboot with a bare reboot, ROUNDS times (root)
 	@AFLOAT_SUITE=drain-time AFLOAT_ROUNDS=$(ROUNDS) $(call run,test/full,TestDrainTime,60m) -v | $(figures)
 
-# A shell that only repeats the agents' outside programs is the lower limit: 37.9 s, or 78.7 s with settling. Without settling,
-# afloat spends 12.9 s on checks before the update, 4.0 s on drains, 32.3 s in apt and 5.0 s on checks afterwards.
+# AFLOAT_PEERS=bare leaves out Ansible, and AFLOAT_HOSTS changes the number of containers.
 bench-packages: setup packages ## Compare a package rollout on 20 containers with the bare commands and Ansible, ROUNDS times, and the time out of rotation with bare apt-get (root)
 	@AFLOAT_SUITE=bench AFLOAT_ROUNDS=$(ROUNDS) $(call run,test/full,TestBenchPackages.*,120m) -v | $(figures)
 
-bench-downtime: setup packages ## Compare the services' time down during Debian's updates with unattended-upgrades and with ordered steps by hand, ROUNDS times (root)
-	@AFLOAT_SUITE=downtime AFLOAT_ROUNDS=$(ROUNDS) $(call run,test/full,TestDowntime,90m) -v | $(log) | grep -v '^ ' | $(figures)
+bench-downtime: setup packages ## Compare the services' time down during Debian's updates with unattended-upgrades and with ordered steps by hand, ROUNDS times; PART=steps runs only the latter (root)
+	@AFLOAT_SUITE=downtime AFLOAT_PART=$(PART) AFLOAT_ROUNDS=$(ROUNDS) $(call run,test/full,TestDowntime,90m) -v | $(log) | grep -v '^ ' | $(figures)
 
 bench-gate: ## Measure how often the gate stops good patches, and how early it stops bad ones
-	$(GO) run ./tools/gatebench
+	$(GO) run ./tools/gatebench $(FLAGS)
 
 # The first plan takes 1.55 s, each later step 11 ms, and the planner 111 bytes per host. Schedules exceed their lower bound by
 # 0.89% (median) and 12.8% (p95). Simulating six waves takes 61 s and 6.5 GB; AFLOAT_SIM_HOSTS makes it smaller.

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/afloat-project/afloat/api"
+	"github.com/afloat-project/afloat/internal/base/cputest"
 	"github.com/afloat-project/afloat/internal/engine/history"
 	"github.com/afloat-project/afloat/internal/engine/inventory"
 	"github.com/afloat-project/afloat/internal/engine/state"
@@ -82,7 +83,8 @@ func bytesBelow(b *testing.B, dir string) (size int64) {
 
 // BenchmarkYearOfChanges fills a real store with weekly updates of hosts on eight platforms, which report in a random order.
 func BenchmarkYearOfChanges(b *testing.B) {
-	const hosts, weeks, week = 100_000, 52, 7 * 24 * time.Hour
+	const weeks, week = 52, 7 * 24 * time.Hour
+	hosts := cputest.Size(100_000, 2000)
 	random, dir := rand.New(rand.NewPCG(1, 2)), b.TempDir()
 	type member struct {
 		id       fleet.HostID
@@ -113,9 +115,9 @@ func BenchmarkYearOfChanges(b *testing.B) {
 		for n, i := range random.Perm(hosts) {
 			m := members[i]
 			weeklyChange(random, c, &updates[m.platform], units[m.platform*10:][:16])
-			f.Now, h.ID, h.Name = f.Now.Add(week/hosts), m.id, m.name
+			f.Now, h.ID, h.Name = f.Now.Add(week/time.Duration(hosts)), m.id, m.name
 			c.Seq, items = uint64(f.Now.UnixMilli()), items+len(c.Items)
-			if s.History.Heard(f, h, r); (n+1)%10_000 != 0 {
+			if s.History.Heard(f, h, r); (n+1)%min(hosts, 10_000) != 0 {
 				continue
 			}
 			if err := s.History.Save(b.Context()); err != nil {
@@ -124,7 +126,7 @@ func BenchmarkYearOfChanges(b *testing.B) {
 		}
 	}
 	s.stop()
-	perWeek, begun := bytesBelow(b, dir)/hosts/weeks, time.Now()
+	perWeek, begun := bytesBelow(b, dir)/int64(hosts)/weeks, time.Now()
 	s = start(b, dir, nil)
 	started := time.Since(begun)
 	var took []time.Duration

@@ -48,7 +48,7 @@ func BenchmarkUpdatesInstalled(b *testing.B) {
 			return u
 		})
 		fields := 2 * (unsafe.Sizeof(plain.InstalledDigest) + unsafe.Sizeof(plain.Installed) + unsafe.Sizeof(plain.ListsAt)) // in both copies of a report
-		fmt.Printf("bench installed_memory_per_host %.0f B\n", (liveHeap()-before)/benchHosts+float64(fields))
+		fmt.Printf("bench installed_memory_per_host %.0f B\n", (liveHeap()-before)/float64(benchHosts)+float64(fields))
 
 		client, idle := api.NewSocketClient(socket), longestPause(b, s, func() { time.Sleep(5 * time.Second) })
 		var took time.Duration

@@ -60,6 +60,7 @@ func BenchmarkLoopPause(b *testing.B) {
 			x.admin.post(api.PathRollouts, api.StartRolloutRequest{Policy: "name: by-hand\ntarget: {packages: security}\nselect: service=s0\nunavailable: 10%\n"})
 			x.wait("an operator's start")
 		})
+		x.measure("fix_all", x.fixAll)
 	}
 }
 
@@ -176,6 +177,16 @@ func (x *loopBench) preview() {
 	post(api.PathRollouts+"/r1/revert-preview", struct{}{})
 	post(api.PathRollouts+"/r2/revert-preview", struct{}{})
 	post(api.PathHostRevoke, api.RevokeHostRequest{Select: "env=prod", DryRun: true})
+}
+
+// fixAll plans and starts "afloat fix all", and prints how long an operator waits for each.
+func (x *loopBench) fixAll() {
+	for _, step := range []struct{ name, path string }{{"plan", api.PathFixPlan}, {"start", api.PathFix}} {
+		began := time.Now()
+		x.admin.post(step.path, api.FixRequest{Subject: "all"})
+		fmt.Printf("bench loop_fix_all_%s %.2f s\n", step.name, time.Since(began).Seconds())
+		x.wait("POST " + step.path)
+	}
 }
 
 // caller sends requests. One that is refused fails the benchmark, because it would measure nothing.

@@ -88,7 +88,11 @@ func (s *Server) Reconnect(b testing.TB) {
 		tick := time.NewTicker(30 * time.Second / time.Duration(len(batches)))
 		defer tick.Stop()
 		for next := 0; b.Context().Err() == nil; next++ {
-			<-tick.C
+			select {
+			case <-tick.C:
+			case <-b.Context().Done():
+				return
+			}
 			s.inLoop(b, func(o *owner) {
 				for _, id := range batches[next%len(batches)] {
 					o.hosts.Beat(id, wire.Beat{Boot: o.hosts.Host(id).Status().Report.Boot}, s.clock.Now())

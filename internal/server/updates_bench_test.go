@@ -24,7 +24,9 @@ import (
 	"github.com/afloat-project/afloat/internal/server/web"
 )
 
-const benchHosts, benchSets, benchPackages, fixesPerSource = 100_000, 50, 600, 60
+const benchSets, benchPackages, fixesPerSource = 50, 600, 60
+
+var benchHosts = cputest.Size(100_000, 1000)
 
 // BenchmarkUpdates measures the memory that facts and updates add to a real server, and the time that
 // "afloat updates" takes over its socket. Every package of every host has a pending update.
@@ -53,7 +55,7 @@ func BenchmarkUpdates(b *testing.B) {
 			report(i, r)
 		}
 		fields := 2 * (unsafe.Sizeof(wire.Facts{}) + unsafe.Sizeof(wire.Updates{})) // in both copies of a report, also while empty
-		fmt.Printf("bench updates_memory_per_host %.0f B\n", (liveHeap()-before)/benchHosts+float64(fields))
+		fmt.Printf("bench updates_memory_per_host %.0f B\n", (liveHeap()-before)/float64(benchHosts)+float64(fields))
 		for _, by := range []string{"package", "advisory", "host"} {
 			var took, cpu []float64
 			for range 5 {

@@ -110,3 +110,12 @@ func (b *updateBench) printSteps(name string, took time.Duration) {
 	}
 	fmt.Printf("bench packages_%s_step_rest %.2f s\n", name, rest)
 }
+
+// printPrograms prints how many outside programs an agent has logged since a time, on average.
+func (b *updateBench) printPrograms(name string, since time.Time) {
+	count := 0
+	for _, h := range b.Hosts() {
+		count += strings.Count(b.script(h, fmt.Sprint("journalctl --quiet --output=cat --since=@", since.Unix())), `msg="ran a program"`)
+	}
+	fmt.Printf("bench packages_%s_programs_run %.0f programs/host\n", name, float64(count)/float64(len(b.Hosts())))
+}

@@ -89,7 +89,7 @@ func TestBenchPackagesRollout(t *testing.T) { compareRollouts(t, "rollout", 0) }
 func TestBenchPackagesSettling(t *testing.T) { compareRollouts(t, "settling", 10*time.Second) }
 
 // compareRollouts times afloat and the peers in AFLOAT_PEERS by turns, AFLOAT_ROUNDS times.
-// The outside programs that the agents ran are always timed too. Each round has its own lab, so that the update is not proven yet.
+// Each round has its own lab, so that the update is not proven yet.
 func compareRollouts(t *testing.T, name string, settle time.Duration) {
 	onlyInASuite(t)
 	peers := strings.Split(cmp.Or(os.Getenv("AFLOAT_PEERS"), "bare,ansible"), ",")
@@ -107,19 +107,17 @@ func compareRollouts(t *testing.T, name string, settle time.Duration) {
 			}
 			b.reset()
 			b.startAgents()
-			var began time.Time
-			took := b.accounted(name+"_afloat", func() { began = time.Now(); b.rollOut("bench", "unavailable: 25%") })
+			began := time.Now()
+			took := b.accounted(name+"_afloat", func() { b.rollOut("bench", "unavailable: 25%") })
 			times["afloat"] = append(times["afloat"], took)
 			b.printSteps(name, took)
-			replay := b.recordPrograms(name, began, took, settle)
-			b.reset()
-			times["programs"] = append(times["programs"], b.accounted(name+"_programs", replay))
+			b.printPrograms(name, began)
 		})
 	}
 	if t.Failed() {
 		return
 	}
-	for _, peer := range append(peers, "programs") {
+	for _, peer := range peers {
 		printRatio(name, peer, times["afloat"], times[peer])
 	}
 }

@@ -37,9 +37,14 @@ func (f *fleet) stopsDuring(h *lab.Host, do func()) map[string]int {
 	return stops
 }
 
-// downtimeRound gives equal hosts the same updates, one after another, and returns its figures.
-func downtimeRound(t *testing.T) map[string]float64 {
-	f := crowdedHosts(t, frontCrowd, 5)
+// downtimeRound gives equal hosts the same updates, one after another, and returns its figures. onlySteps compares
+// afloat with the ordered steps, and leaves out the rest.
+func downtimeRound(t *testing.T, onlySteps bool) map[string]float64 {
+	count := 5
+	if onlySteps {
+		count = 2
+	}
+	f := crowdedHosts(t, frontCrowd, count)
 	hosts, pending, figures := f.Hosts(), f.downloadPending(), map[string]float64{}
 	f.newArchive(pending.files()...).install(f.acmeCommon("1", "PORT = 8101"))
 	// With its socket, the probes themselves would start MariaDB in the middle of its update.
@@ -48,11 +53,12 @@ systemctl mask --quiet --now mariadb.socket mariadb-extra.socket; systemctl rest
 echo '$nrconf{restart} = "a"; $nrconf{override_rc}{qr(^lab-guest)} = 0;' >/etc/needrestart/conf.d/lab.conf
 echo 'Unattended-Upgrade::Origins-Pattern:: "suite=` + archiveSuite + `";' >` + localAptConfig)
 	var plainStops map[string]int
-	for i, updater := range []struct{ name, script string }{
+	updaters := []struct{ name, script string }{
 		{"afloat", "afloat-agent update --settle-for=0"},
-		{"peer", "apt-get -qq update && unattended-upgrade"},
 		{"limit", f.servicesScript("ordered-steps")},
-	} {
+		{"peer", "apt-get -qq update && unattended-upgrade"},
+	}
+	for i, updater := range updaters[:min(count, len(updaters))] {
 		var down map[string]float64
 		stops := f.stopsDuring(hosts[i], func() {
 			down = f.secondsDown(hosts[i], frontCrowd, func() {
@@ -70,6 +76,10 @@ echo 'Unattended-Upgrade::Origins-Pattern:: "suite=` + archiveSuite + `";' >` + 
 			plainStops = stops
 		}
 	}
+	figures["down_to_limit"] = figures["down_afloat"] / figures["down_limit"]
+	if onlySteps {
+		return figures
+	}
 
 	h := hosts[3]
 	f.script(h, f.newArchive(pending.files(f.acmeCommon("2", "import no_such_module"))...).subscribe())
@@ -85,19 +95,19 @@ echo 'Unattended-Upgrade::Origins-Pattern:: "suite=` + archiveSuite + `";' >` + 
 	failed, sent := f.renewsProxies(hosts[4])
 	control, _ := f.restartsProxies(hosts[4])
 	figures["requests"], figures["requests_failed"], figures["requests_failed_by_restart"] = float64(sent), float64(failed), float64(control)
-	figures["down_to_peer"], figures["down_to_limit"] = figures["down_afloat"]/figures["down_peer"], figures["down_afloat"]/figures["down_limit"]
+	figures["down_to_peer"] = figures["down_afloat"] / figures["down_peer"]
 	figures["run_to_peer"] = figures["run_afloat"] / figures["run_peer"]
 	return figures
 }
 
-// TestDowntime prints the medians of AFLOAT_ROUNDS rounds.
+// TestDowntime prints the medians of AFLOAT_ROUNDS rounds. AFLOAT_PART=steps takes half of the time.
 func TestDowntime(t *testing.T) {
 	onlyInASuite(t)
 	rounds, _ := strconv.Atoi(os.Getenv("AFLOAT_ROUNDS")) // one without it
 	all := map[string][]float64{}
 	for round := range max(1, rounds) {
 		t.Run(strconv.Itoa(round+1), func(t *testing.T) {
-			for name, value := range downtimeRound(t) {
+			for name, value := range downtimeRound(t, os.Getenv("AFLOAT_PART") == "steps") {
 				all[name] = append(all[name], value)
 			}
 		})
