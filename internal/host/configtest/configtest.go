@@ -76,7 +76,23 @@ type plan struct {
 }
 
 // planFor returns the tests of some units. A service that does not run has a built-in test only if it is in evenIfDown.
-func (t *Tester) planFor(ctx context.Context, units, evenIfDown []string) (p plan, err error) {
+func (t *Tester) planFor(ctx context.Context, units, evenIfDown []string) (plan, error) {
+	p, err := t.findTests(ctx, units)
+	if err != nil {
+		return p, err
+	}
+	services, err := t.show(ctx, p.known)
+	var builtIn []check
+	for _, s := range services {
+		s.alsoDown = slices.Contains(evenIfDown, s.unit)
+		builtIn = append(builtIn, s.checks()...)
+	}
+	p.checks = append(builtIn, p.checks...)
+	return p, err
+}
+
+// findTests returns a plan without the checks of the built-in tests.
+func (t *Tester) findTests(ctx context.Context, units []string) (p plan, err error) {
 	var others []string
 	useHook := func(unit, path string) {
 		if err := hook.Check(path); err != nil {
@@ -92,9 +108,8 @@ func (t *Tester) planFor(ctx context.Context, units, evenIfDown []string) (p pla
 			others = append(others, unit)
 		}
 	}
-	services, err := t.show(ctx, others)
+	services, err := t.describe(ctx, others, identity)
 	for _, s := range services {
-		s.alsoDown = slices.Contains(evenIfDown, s.unit)
 		path := ""
 		for alias := range strings.FieldsSeq(s.get("Names")) {
 			path = cmp.Or(path, t.hookOf(alias))
@@ -102,7 +117,7 @@ func (t *Tester) planFor(ctx context.Context, units, evenIfDown []string) (p pla
 		if path != "" {
 			useHook(s.unit, path)
 		} else if s.hasKnownProgram() {
-			p.checks, p.known = append(p.checks, s.checks()...), append(p.known, s.unit)
+			p.known = append(p.known, s.unit)
 		}
 		// The test of a whole, such as postgresql.service, adds to those of its parts.
 		for whole := range strings.FieldsSeq(s.get("PartOf")) {

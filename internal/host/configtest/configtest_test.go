@@ -26,8 +26,12 @@ func describe(command string, more ...string) string {
 	return fmt.Sprintf("ActiveState=active\nMainPID=0\nExecStart={ path=%s ; argv[]=%s ; ignore_errors=no ; pid=1 }\n", program, command) + strings.Join(more, "\n")
 }
 
+// answer returns a systemctl that prints as many of the descriptions in a text as it is asked for.
 func answer(text string) boot.Runner {
-	return func(context.Context, string, ...string) (string, error) { return text, nil }
+	return func(_ context.Context, _ string, args ...string) (string, error) {
+		blocks, units := strings.Split(text, "\n\n"), args[slices.Index(args, "--")+1:]
+		return strings.Join(blocks[:min(len(blocks), len(units))], "\n\n"), nil
+	}
 }
 
 // The commands are those of RHEL's units, and ones that cannot be reproduced.

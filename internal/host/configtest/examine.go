@@ -23,13 +23,13 @@ var outsideCause = lazy.Regexp(`(?i)/run/|/var/log/|resol[uv]|host not found|unk
 
 // Testable returns those of some units that have a test, and for each whether it is the administrator's.
 func (t *Tester) Testable(ctx context.Context, units []string) (map[string]bool, error) {
-	p, err := t.planFor(ctx, units, nil)
+	p, err := t.findTests(ctx, units)
 	byHook := map[string]bool{}
 	for _, unit := range p.known {
 		byHook[unit] = false
 	}
 	for _, c := range p.checks {
-		byHook[c.unit] = byHook[c.unit] || c.hook
+		byHook[c.unit] = true
 	}
 	return byHook, err
 }

@@ -27,7 +27,7 @@ func TestExamineTellsAPassFromNoResult(t *testing.T) {
 		"it passes":                     {running, "exit 0", true, false},
 		"it fails":                      {running, complains, false, true},
 		"the service is down":           {down, complains, false, true},
-		"its runtime directory is gone": {down + "\nRuntimeDirectory=nginx", complains, false, false},
+		"its runtime directory is gone": {down + "RuntimeDirectory=nginx", complains, false, false},
 		"it lacks a runtime file":       {down, "echo cannot open /run/nginx/pid; exit 1", false, false},
 		"a name does not resolve":       {running, "echo 'host not found in upstream \"db\"'; exit 1", false, false},
 		"HAProxy cannot resolve it":     {running, "echo \"could not resolve address 'db'\"; exit 1", false, false},

@@ -35,13 +35,25 @@ var isolation = []string{"RootDirectory", "RootImage", "BindPaths", "BindReadOnl
 var confinement = []string{"NoNewPrivileges", "ProtectSystem", "ProtectHome", "ReadOnlyPaths", "InaccessiblePaths", "SystemCallFilter",
 	"RestrictAddressFamilies", "IPAddressDeny"}
 
-var properties = slices.Concat([]string{"Names", "PartOf", "FragmentPath", "DropInPaths", "ActiveState", "Type", "MainPID", "ExecStart", "ExecStartEx", "ExecStartPre", "Environment", "EnvironmentFiles",
+// identity are the properties that tell whether a service has a test. They are far cheaper to ask for than the others.
+var identity = []string{"Names", "PartOf", "Type", "MainPID", "ExecStart"}
+
+var allProperties = slices.Concat(identity, []string{"FragmentPath", "DropInPaths", "ActiveState", "ExecStartEx", "ExecStartPre", "Environment", "EnvironmentFiles",
 	"User", "Group", "SupplementaryGroups", "AmbientCapabilities", "WorkingDirectory", "LimitNOFILESoft",
 	"RuntimeDirectory", "StateDirectory", "CacheDirectory", "LogsDirectory", "ConfigurationDirectory"}, isolation, confinement)
 
-// show describes the services among some units, with one call of systemctl.
+// show returns all that the tests of the services among some units depend on.
 func (t *Tester) show(ctx context.Context, units []string) ([]service, error) {
-	units = slices.DeleteFunc(units, func(unit string) bool { return !strings.HasSuffix(unit, ".service") })
+	services, err := t.describe(ctx, units, allProperties)
+	for _, s := range services {
+		s.clearUnset()
+	}
+	return services, err
+}
+
+// describe returns some properties of the services among some units, with one call of systemctl.
+func (t *Tester) describe(ctx context.Context, units, properties []string) ([]service, error) {
+	units = slices.DeleteFunc(slices.Clone(units), func(unit string) bool { return !strings.HasSuffix(unit, ".service") })
 	if len(units) == 0 {
 		return nil, nil
 	}
@@ -60,7 +72,6 @@ func (t *Tester) show(ctx context.Context, units []string) ([]service, error) {
 			key, value, _ := strings.Cut(line, "=")
 			s.properties[key] = append(s.properties[key], value)
 		}
-		s.clearUnset()
 		services = append(services, s)
 	}
 	t.findMainProcesses(services)

@@ -24,6 +24,8 @@ var (
 	// unitName matches the names that systemctl passes on as they are. It takes others for a path, or adds a type.
 	unitName = lazy.Regexp(`^[\w:@.\\-]+\.(service|socket|target|timer|path|mount|automount)$`)
 	glob     = lazy.Regexp(`^[\w:@.-]*\*[\w:@.*-]*$`)
+	// plainPath matches the paths whose mount unit has an obvious name. systemctl takes those in /dev and /sys for devices.
+	plainPath, devicePath = lazy.Regexp(`^(/\w[\w.-]*)+$`), lazy.Regexp(`^/(dev|sys)(/|$)`)
 )
 
 // Systemctl returns what systemctl would print for a query that succeeds. It reports false for any other command line,
@@ -61,6 +63,11 @@ func parseQuery(args []string) (q query, understood bool) {
 			q.switches = append(q.switches, arg)
 		default:
 			q.names = append(q.names, arg)
+		}
+	}
+	for i, name := range q.names {
+		if q.verb == "show" && plainPath().MatchString(name) && !devicePath().MatchString(name) {
+			q.names[i] = strings.NewReplacer("/", "-", "-", `\x2d`).Replace(name[1:]) + ".mount"
 		}
 	}
 	return q, !slices.ContainsFunc(q.names, func(name string) bool { return !unitName().MatchString(name) && !glob().MatchString(name) })

@@ -3,6 +3,7 @@ package sdbus
 import (
 	"bufio"
 	"bytes"
+	"errors"
 	"maps"
 	"os"
 	"os/exec"
@@ -13,6 +14,7 @@ import (
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
+	"golang.org/x/sys/unix"
 
 	"github.com/afloat-project/afloat/internal/base/polltest"
 	"github.com/afloat-project/afloat/internal/host/systemdtest"
@@ -53,6 +55,18 @@ func firstWords(output string) (words []string) {
 	return words
 }
 
+// mountPoint mounts a file system, and returns its path once systemd has a unit for it.
+func mountPoint(t *testing.T) string {
+	t.Helper()
+	dir := filepath.Join(t.TempDir(), "my-data")
+	if err := errors.Join(os.Mkdir(dir, 0o700), unix.Mount("test", dir, "tmpfs", 0, "")); err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = unix.Unmount(dir, unix.MNT_DETACH) }) // the namespace ends with the test
+	polltest.Until(t, "systemd sees the mount", func() bool { return systemctl(t, "is-active", dir) == "active\n" })
+	return dir
+}
+
 func TestAnswersAsSystemctlDoes(t *testing.T) {
 	socket, dir := systemdtest.Inside(t)
 	if socket == "" {
@@ -77,6 +91,7 @@ func TestAnswersAsSystemctlDoes(t *testing.T) {
 		{"*ing*.socket", "*ing*.service"},
 		{"--all", "*ing*.service"},
 		{"none*.service"},
+		{"--", mountPoint(t)},
 	} {
 		args := append([]string{"show", all}, selection...)
 		got, answered := m.Systemctl(t.Context(), args)
@@ -91,10 +106,22 @@ func TestAnswersAsSystemctlDoes(t *testing.T) {
 			t.Errorf("list-units %v (-systemctl +own):\n%s", selection, diff)
 		}
 	}
-	for _, line := range []string{"show --property=Id unloaded.service", "show --property=Id web", "show --property=Id /run", "show --property=MemoryMax web.service",
+	for _, line := range []string{"show --property=Id unloaded.service", "show --property=Id web", "show --property=Id /dev", "show --property=Id /no/mount", "show --property=MemoryMax web.service",
 		"show --value --property=Id web.service", "show web.service", "show --property=Id", "list-units", "stop web.service", "is-system-running"} {
 		if out, answered := m.Systemctl(t.Context(), strings.Fields(line)); answered {
 			t.Errorf("%s: got %q, want it left to systemctl", line, out)
+		}
+	}
+}
+
+func TestPathsNameTheirMounts(t *testing.T) {
+	q, understood := parseQuery([]string{"show", "/srv/my-data/v1.2"})
+	if want := []string{`srv-my\x2ddata-v1.2.mount`}; !understood || !slices.Equal(q.names, want) {
+		t.Errorf("got %q, %v, want %q", q.names, understood, want)
+	}
+	for _, path := range []string{"/", "/srv/.hidden", "/srv/../x", "/srv/a b", "/srv/", "/sys/fs"} {
+		if q, understood := parseQuery([]string{"show", path}); understood {
+			t.Errorf("%s: got %q, want it left to systemctl", path, q.names)
 		}
 	}
 }

@@ -40,7 +40,7 @@ type Service struct {
 	// Task is set if it is meant to end: a one-shot, a transient unit, the job of a timer or path
 	// unit, the handler of one connection, or a part of a login. Setup marks a one-shot that then stays active.
 	Task, Setup bool
-	// Resident is set if it is enabled, and no socket or bus starts it on demand.
+	// Resident is set if it is enabled, and no socket or bus starts it on demand. A Task has it only if it was asked for by name.
 	Resident bool
 	// Left is the time since it last left the active state, or Never.
 	Left time.Duration
@@ -71,7 +71,7 @@ func (s Service) DependsOn(name string) bool {
 // Runs reports whether the service is up.
 func (s Service) Runs() bool { return s.State == Running }
 
-const serviceProperties = "Id,LoadState,ActiveState,SubState,Result,Type,RemainAfterExit,Transient,TriggeredBy,UnitFileState,Job,NRestarts," +
+const serviceProperties = "Id,LoadState,ActiveState,SubState,Result,Type,RemainAfterExit,Transient,TriggeredBy,Job,NRestarts," +
 	"ActiveEnterTimestampMonotonic,InactiveExitTimestampMonotonic,ExecMainStartTimestampMonotonic,ActiveExitTimestampMonotonic,Requires,Requisite,BindsTo,PartOf,Wants,After,ConsistsOf,ExecMainCode,ExecMainStatus"
 
 // notStopped returns the names of the services whose state is not Stopped. It is much cheaper than
@@ -98,7 +98,8 @@ func provides(name string) bool {
 
 // Services returns the named services, sockets and targets, or all services that are not stopped.
 func (s *Systemd) Services(ctx context.Context, names ...string) ([]Service, error) {
-	if len(names) == 0 {
+	listsAll := len(names) == 0
+	if listsAll {
 		var err error
 		if names, err = s.notStopped(ctx); len(names) == 0 {
 			return nil, err
@@ -114,15 +115,44 @@ func (s *Systemd) Services(ctx context.Context, names ...string) ([]Service, err
 	}
 	seen := time.Now()
 	var all []Service
+	var mayReside []string
 	for part := range strings.SplitSeq(text, "\n\n") {
 		if u := parse(part); u["LoadState"] == "loaded" && provides(u["Id"]) {
 			service := serviceOf(u, time.Duration(now.Nano()))
 			service.Seen = seen
 			all = append(all, service)
+			if onDemand := u["TriggeredBy"] != "" || u["Type"] == "dbus"; !onDemand && (!service.Task || !listsAll) {
+				mayReside = append(mayReside, service.Name)
+			}
 		}
+	}
+	enabled, err := s.enabled(ctx, mayReside)
+	if err != nil {
+		return nil, err
+	}
+	for i := range all {
+		all[i].Resident = slices.Contains(mayReside, all[i].Name) && enabled[all[i].Name]
 	}
 	ordering.Sort(all, func(a, b Service) int { return strings.Compare(a.Name, b.Name) })
 	return all, nil
+}
+
+// enabled returns those of some units that are enabled. systemd searches all its directories for each, again after every
+// reload. That costs more than all other properties together, so callers name few.
+func (s *Systemd) enabled(ctx context.Context, names []string) (map[string]bool, error) {
+	if len(names) == 0 {
+		return nil, nil
+	}
+	text, err := s.Ask(ctx, "systemctl", append([]string{"show", "--all", "--property=Id,UnitFileState", "--"}, names...)...)
+	if err != nil {
+		return nil, fmt.Errorf("list services: %w", err)
+	}
+	enabled := map[string]bool{}
+	for part := range strings.SplitSeq(text, "\n\n") {
+		u := parse(part)
+		enabled[u["Id"]] = u["UnitFileState"] == "enabled"
+	}
+	return enabled, nil
 }
 
 func serviceOf(u map[string]string, now time.Duration) Service {
@@ -159,7 +189,6 @@ func serviceOf(u map[string]string, now time.Duration) Service {
 	s.Setup = u["Type"] == "oneshot" && u["RemainAfterExit"] == "yes" && u["Transient"] != "yes"
 	s.Task = u["Type"] == "oneshot" || u["Transient"] == "yes" || strings.Contains(triggers, ".timer") || strings.Contains(triggers, ".path") ||
 		triggers != "" && strings.Contains(s.Name, "@") || strings.HasPrefix(s.Name, "user@") || strings.Contains(s.Name, "getty")
-	s.Resident = u["UnitFileState"] == "enabled" && triggers == "" && u["Type"] != "dbus"
 	return s
 }
 
