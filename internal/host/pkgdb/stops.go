@@ -8,11 +8,24 @@ import (
 	"slices"
 	"strings"
 
+	"golang.org/x/sys/unix"
+
 	"github.com/afloat-project/afloat/internal/base/input"
 	"github.com/afloat-project/afloat/internal/base/lazy"
 	"github.com/afloat-project/afloat/internal/base/safefile"
 	"github.com/afloat-project/afloat/internal/model/packages"
 )
+
+// ScriptCache has the commands that were found in each maintainer script, so that only those of updated packages are
+// read again. The zero value is empty. It is not safe for concurrent use.
+type ScriptCache struct{ byPath map[string]readScript }
+
+// readScript is the result for one version of a script.
+type readScript struct {
+	inode   uint64
+	changed unix.Timespec
+	words   []string
+}
 
 // Stoppers returns the installed packages whose scripts stop something before an update is unpacked, each with the
 // words of those commands. The service then stays down until the package is configured.
@@ -20,29 +33,41 @@ import (
 // Nothing declares that, so this reads the scripts. The answer orders an installation, and says which packages
 // to leave out for a misconfigured service. RPM packages restart their services at the end of the
 // transaction, and are not read.
-func (d Database) Stoppers() map[string][]string {
-	return d.commands("*.pre[ri][mn]*", stopCommand(), "stop", "--now")
+func (d Database) Stoppers(cache *ScriptCache) map[string][]string {
+	return d.commands(cache, "*.pre[ri][mn]*", stopCommand(), "stop", "--now")
 }
 
 // Restarters is Stoppers for the commands that restart something once an update is unpacked.
-func (d Database) Restarters() map[string][]string {
-	return d.commands("*.postinst", restartCommand(), "restart")
+func (d Database) Restarters(cache *ScriptCache) map[string][]string {
+	return d.commands(cache, "*.postinst", restartCommand(), "restart")
 }
 
 // commands returns the words of some commands by package. It parses only the scripts that have one of the hints.
-func (d Database) commands(scripts string, command *regexp.Regexp, hints ...string) map[string][]string {
-	found := map[string][]string{}
+// A cache serves one kind of command.
+func (d Database) commands(cache *ScriptCache, scripts string, command *regexp.Regexp, hints ...string) map[string][]string {
+	found, read := map[string][]string{}, map[string]readScript{}
 	files, _ := filepath.Glob(filepath.Join(d.Root, "var/lib/dpkg/info", scripts)) // the pattern is valid
 	for _, file := range files {
-		script, _ := safefile.Bytes(file, input.MaxSettings) // the package may have just been removed
-		if !slices.ContainsFunc(hints, func(hint string) bool { return bytes.Contains(script, []byte(hint)) }) {
+		var info unix.Stat_t
+		if unix.Stat(file, &info) != nil { // the package has just been removed
 			continue
 		}
-		name := packageOfScript(file)
-		if words := runsOnUpgrade(string(script), command); len(words) > 0 {
-			found[name] = append(found[name], words...)
+		r := cache.byPath[file]
+		if r.inode != info.Ino || r.changed != info.Ctim {
+			r = readScript{inode: info.Ino, changed: info.Ctim}
+			script, err := safefile.Bytes(file, input.MaxSettings)
+			if err != nil {
+				continue
+			}
+			if slices.ContainsFunc(hints, func(hint string) bool { return bytes.Contains(script, []byte(hint)) }) {
+				r.words = runsOnUpgrade(string(script), command)
+			}
+		}
+		if read[file] = r; len(r.words) > 0 {
+			found[packageOfScript(file)] = append(found[packageOfScript(file)], r.words...)
 		}
 	}
+	cache.byPath = read
 	return found
 }
 

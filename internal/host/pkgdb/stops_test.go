@@ -1,6 +1,7 @@
 package pkgdb
 
 import (
+	"errors"
 	"os"
 	"path/filepath"
 	"slices"
@@ -39,7 +40,7 @@ func TestStoppers(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		got := Database{Root: root}.Stoppers()
+		got := Database{Root: root}.Stoppers(&ScriptCache{})
 		names := func(pkg string) bool {
 			return slices.Contains(got[pkg], "app") || slices.Contains(got[pkg], "app.service")
 		}
@@ -59,5 +60,28 @@ func TestRestarts(t *testing.T) {
 		if got := runsOnUpgrade(script, restartCommand()); slices.Contains(got, "app") != restarts {
 			t.Errorf("%s\ngives %q", script, got)
 		}
+	}
+}
+
+func TestScriptCacheFollowsUpdates(t *testing.T) {
+	root := t.TempDir()
+	script := filepath.Join(root, "var/lib/dpkg/info/app.prerm")
+	var cache ScriptCache
+	for _, unit := range []string{"old", "new"} { // dpkg renames the next version over the last
+		err := errors.Join(os.MkdirAll(filepath.Dir(script), 0o755), os.WriteFile(script+"-next", []byte("systemctl stop "+unit), 0o644), os.Rename(script+"-next", script))
+		if err != nil {
+			t.Fatal(err)
+		}
+		for range 2 {
+			if got := (Database{Root: root}).Stoppers(&cache); !slices.Contains(got["app"], unit) {
+				t.Errorf("got %q, want %s", got, unit)
+			}
+		}
+	}
+	if err := os.Remove(script); err != nil {
+		t.Fatal(err)
+	}
+	if got := (Database{Root: root}).Stoppers(&cache); len(got) > 0 {
+		t.Errorf("got %q from a removed package", got)
 	}
 }

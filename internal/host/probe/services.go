@@ -21,12 +21,13 @@ import (
 
 // surveyCache keeps the answers that take longest, so that a drained host does not wait for them.
 type surveyCache struct {
-	mu                   sync.Mutex // held for a whole survey
-	database             string     // the stamp of the packages when owners was begun
-	owners               map[string][]string
-	stoppers, restarters map[string][]string // see pkgdb.Database.Stoppers
-	units                map[string]knownUnit
-	exempted             needrestartCache
+	mu                          sync.Mutex // held for a whole survey
+	database                    string     // the stamp of the packages when owners was begun
+	owners                      map[string][]string
+	stoppers, restarters        map[string][]string // see pkgdb.Database.Stoppers
+	stopScripts, restartScripts pkgdb.ScriptCache
+	units                       map[string]knownUnit
+	exempted                    needrestartCache
 	// installed has the packages that are younger than the oldest service, and inodes the files that services map.
 	installed map[string]time.Time
 	inodes    map[string]bool
@@ -203,7 +204,7 @@ func dependentsOf(known map[string]knownUnit, name string, seen []string) (servi
 func (h *Host) findOwners(ctx context.Context, database pkgdb.Database, all []*running, full bool) error {
 	c, old := &h.survey, h.survey.owners
 	if stamp := h.PackageStamp(); full && stamp != c.database {
-		c.database, old, c.stoppers, c.restarters = stamp, nil, database.Stoppers(), database.Restarters()
+		c.database, old, c.stoppers, c.restarters = stamp, nil, database.Stoppers(&c.stopScripts), database.Restarters(&c.restartScripts)
 	}
 	owners, unknown := map[string][]string{}, []string{}
 	if !full {
