@@ -12,6 +12,7 @@ import (
 	"net/netip"
 	"strconv"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/afloat-project/afloat/internal/base/humanize"
@@ -142,13 +143,42 @@ func (s Server) standing(ctx context.Context) (standing, error) {
 	return newStanding(row, stat)
 }
 
+// statCommands has the last statCommand of each Server, so that a look takes one connection instead of two.
+var statCommands sync.Map
+
 // rows are what HAProxy answers about the server to "show servers state" and "show stat".
 func (s Server) rows(ctx context.Context) (row, stat map[string]string, err error) {
-	return s.rowsFrom(ctx, s.ask)
+	if last, known := statCommands.Load(s); known {
+		answer, err := s.ask(ctx, fmt.Sprintf("show servers state %s; %s", s.Backend, last))
+		if err != nil {
+			return nil, nil, err
+		}
+		row, stat, err = parseRows(answer, s.Name)
+		if sameIDs := err == nil && stat["pxname"] == s.Backend && statCommand(row) == last; sameIDs { // a reload may change them
+			return row, stat, nil
+		}
+	}
+	if row, stat, err = s.rowsFrom(ctx, s.ask); err == nil {
+		statCommands.Store(s, statCommand(row))
+	}
+	return row, stat, err
 }
 
-// rowsFrom asks one worker. Statistics are requested by the backend's id, because HAProxy
-// resolves a name to the frontend if both have it.
+// statCommand returns the command for the statistics of the server in a row of states, or "" if that has no valid id. It
+// has the backend's id, because HAProxy resolves a name to the frontend if both have it.
+func statCommand(row map[string]string) string {
+	backend, err := strconv.Atoi(row["be_id"])
+	if err != nil {
+		return ""
+	}
+	server, err := strconv.Atoi(row["srv_id"])
+	if err != nil {
+		server = -1 // all of them
+	}
+	return fmt.Sprintf("show stat #%d 4 %d", backend, server)
+}
+
+// rowsFrom asks one worker.
 func (s Server) rowsFrom(ctx context.Context, ask func(context.Context, string) (string, error)) (row, stat map[string]string, err error) {
 	states, err := ask(ctx, "show servers state "+s.Backend)
 	if err != nil {
@@ -157,15 +187,11 @@ func (s Server) rowsFrom(ctx context.Context, ask func(context.Context, string) 
 	if row, err = stateRow(states, s.Name); err != nil {
 		return nil, nil, err
 	}
-	id, err := strconv.Atoi(row["be_id"])
-	if err != nil {
+	command := statCommand(row)
+	if command == "" {
 		return nil, nil, fmt.Errorf("invalid be_id %.50q in the response", row["be_id"])
 	}
-	server, err := strconv.Atoi(row["srv_id"])
-	if err != nil {
-		server = -1 // all of them
-	}
-	stats, err := ask(ctx, fmt.Sprintf("show stat #%d 4 %d", id, server))
+	stats, err := ask(ctx, command)
 	if err != nil {
 		return nil, nil, err
 	}

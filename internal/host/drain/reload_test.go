@@ -290,3 +290,27 @@ func TestSocketPrefixes(t *testing.T) {
 		})
 	}
 }
+
+func TestLookFollowsNewIDs(t *testing.T) {
+	p := startProxy(t, "", oneServer)
+	a := drain.Server{Socket: p.Socket(), Backend: "web", Name: "a"}
+	for _, next := range []string{
+		"backend web\n server b unix@DIR/a.sock\n server a unix@DIR/a.sock",                              // another server has its id
+		"backend other\n server b unix@DIR/a.sock\n server a unix@DIR/a.sock\nbackend web\n" + oneServer, // and another backend has both ids
+	} {
+		if _, err := a.Traffic(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+		config, _, _ := strings.Cut(fmt.Sprintf(proxyConfig, "", ""), "\nbackend web")
+		must(t, os.WriteFile(p.expand("DIR/haproxy.cfg"), []byte(p.expand(config+"\n"+next+"\n")), 0o600))
+		p.reload()
+		if strings.Contains(next, "web\n server b") {
+			p.Command(t, "set server web/b state maint")
+		}
+		_, end := p.session()
+		if traffic, err := a.Traffic(t.Context()); err != nil || traffic.Sessions != 1 {
+			t.Errorf("after a reload with %q: got %+v, %v, want 1 session", next, traffic, err)
+		}
+		end()
+	}
+}
