@@ -4,8 +4,11 @@ import (
 	"cmp"
 	"context"
 	"net/url"
+	"os"
+	"path/filepath"
 	"strings"
 
+	"github.com/afloat-project/afloat/internal/base/safefile"
 	"github.com/afloat-project/afloat/internal/host/pkgmgr"
 	"github.com/afloat-project/afloat/internal/model/packages"
 )
@@ -22,8 +25,25 @@ type archive struct {
 // archives are the host's lists, by the description that "apt-cache policy" prints.
 type archives map[string]*archive
 
-func (m manager) archives(ctx context.Context) (archives, error) {
+// indexTargets returns apt's description of its package lists. It asks once for each scratch directory.
+func (m manager) indexTargets(ctx context.Context) (string, error) {
+	dir := pkgmgr.Scratch(ctx)
+	if dir == "" {
+		return m.apt(ctx, "apt-get", "indextargets", "Created-By: Packages")
+	}
+	file := filepath.Join(dir, "indextargets")
+	if kept, err := safefile.ReadFile(file); err == nil {
+		return string(kept), nil
+	}
 	out, err := m.apt(ctx, "apt-get", "indextargets", "Created-By: Packages")
+	if err == nil && os.WriteFile(file, []byte(out), 0o600) != nil {
+		_ = os.Remove(file) // a part must not pass for the whole
+	}
+	return out, err
+}
+
+func (m manager) archives(ctx context.Context) (archives, error) {
+	out, err := m.indexTargets(ctx)
 	all := archives{}
 	for stanza := range strings.SplitSeq(out, "\n\n") {
 		if f := fieldsOf(stanza); f["Filename"] != "" {

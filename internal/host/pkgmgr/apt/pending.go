@@ -65,7 +65,7 @@ func (m manager) Pending(ctx context.Context) (packages.List, error) {
 
 // checkLists returns pkgmgr.ErrNoLists unless apt has the list of at least one archive.
 func (m manager) checkLists(ctx context.Context) error {
-	out, err := m.apt(ctx, "apt-get", "indextargets", "Created-By: Packages")
+	out, err := m.indexTargets(ctx)
 	if err == nil && !strings.Contains(out, "Filename: ") {
 		return pkgmgr.ErrNoLists
 	}
