@@ -21,8 +21,8 @@ const (
 	// lookAhead is how many hosts download for each one that is updating. It bounds the load on the archive.
 	lookAhead = 2
 	// behindCanary is how many hosts may download while a canary updates, because many start at once
-	// after it. Each refresh adds only lookAhead of them.
-	behindCanary = 10
+	// after it. Each refresh adds only some of them, which spreads the load on the archive.
+	behindCanary, addedBehindCanary = 16, 4
 	// Finding the hosts reads the whole fleet, so a larger one is looked at less often.
 	upcomingEvery, upcomingPerHost = time.Second, 100 * time.Microsecond
 )
@@ -43,7 +43,7 @@ func (u *Upcoming) Refresh(m *Moment) (added []fleet.HostID) {
 		p := m.Planner(r)
 		n := lookAhead * r.ActingIn(w)
 		if len(r.Canaries) > 0 {
-			n = max(n, min(len(before)+lookAhead, behindCanary))
+			n = max(n, min(len(before)+addedBehindCanary, behindCanary))
 		}
 		for _, i := range p.Upcoming(w, n, p.awaitsCanary) {
 			task := p.Tasks[i]
