@@ -33,13 +33,13 @@ const (
 	window = 256
 )
 
-// conn is a connection for one request. None is kept, because systemd sends all its signals to each.
+// conn is a connection. One goroutine at a time may use it.
 type conn struct {
 	socket net.Conn
 	input  *bufio.Reader
 	serial uint32
-	// forget ends the watch of the context.
-	forget func() bool
+	// broken is set once replies may no longer match their calls.
+	broken bool
 }
 
 func (m Manager) dial(ctx context.Context) (*conn, error) {
@@ -47,18 +47,23 @@ func (m Manager) dial(ctx context.Context) (*conn, error) {
 	if err != nil {
 		return nil, err
 	}
-	c := &conn{socket: socket, input: bufio.NewReader(socket), forget: context.AfterFunc(ctx, func() { _ = socket.Close() })}
-	if err := c.authenticate(); err != nil {
+	c := &conn{socket: socket, input: bufio.NewReader(socket)}
+	if err := c.during(ctx, (*conn).authenticate); err != nil {
 		c.close()
 		return nil, fmt.Errorf("authenticate to systemd: %w", err)
 	}
 	return c, nil
 }
 
-func (c *conn) close() {
-	c.forget()
-	_ = c.socket.Close() // all replies have been read, or are not wanted
+// during calls f, and breaks the connection if the context ends meanwhile.
+func (c *conn) during(ctx context.Context, f func(*conn) error) error {
+	stop := context.AfterFunc(ctx, c.close)
+	err := f(c)
+	c.broken = !stop() || c.broken
+	return err
 }
+
+func (c *conn) close() { _ = c.socket.Close() } // all replies have been read, or are not wanted
 
 // authenticate sends BEGIN before it reads the answer, as sd-bus does. If BEGIN arrives together with the
 // first call, systemd may leave that call in its buffer until more input follows.
@@ -86,6 +91,7 @@ var errNoReply = errors.New("no reply from systemd")
 
 // exchange returns the reply to each call.
 func (c *conn) exchange(calls ...call) (replies []reply, err error) {
+	defer func() { c.broken = c.broken || err != nil }()
 	const usualSize = 256 // bytes, of one call
 	messages := make([]byte, 0, usualSize*min(len(calls), window))
 	for some := range slices.Chunk(calls, window) {

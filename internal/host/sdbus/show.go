@@ -9,13 +9,18 @@ import (
 // These are the properties that show prints. systemctl has formats of its own for many others, such as sizes and times.
 var (
 	// ofAllUnits belong to the interface Unit.
-	ofAllUnits = strings.Fields(`Id Names LoadState ActiveState SubState Job InvocationID FragmentPath UnitFileState Transient
+	ofAllUnits = strings.Fields(`Id Names LoadState ActiveState SubState Job InvocationID FragmentPath DropInPaths UnitFileState Transient
 		Requires Requisite Wants BindsTo PartOf After RequiredBy WantedBy BoundBy ConsistsOf Triggers TriggeredBy
 		StopWhenUnneeded RefuseManualStart RefuseManualStop CanReload ConditionResult ConditionTimestampMonotonic
 		InactiveExitTimestampMonotonic ActiveEnterTimestampMonotonic ActiveExitTimestampMonotonic`)
+	// ofStart say how a service is started.
+	ofStart = strings.Fields(`ExecStartEx ExecStartPre Environment EnvironmentFiles Group SupplementaryGroups AmbientCapabilities WorkingDirectory
+		LimitNOFILESoft RuntimeDirectory StateDirectory CacheDirectory LogsDirectory ConfigurationDirectory RootDirectory RootImage BindPaths
+		BindReadOnlyPaths TemporaryFileSystem MountImages ExtensionImages DynamicUser PrivateNetwork NetworkNamespacePath NoNewPrivileges
+		ProtectSystem ProtectHome ReadOnlyPaths InaccessiblePaths SystemCallFilter RestrictAddressFamilies IPAddressDeny`)
 	// ofTypes belong to the interface of each type of unit.
 	ofTypes = map[string][]string{
-		"service":   strings.Fields("Result Type User RemainAfterExit NRestarts MainPID PIDFile ExecStart ExecMainStartTimestampMonotonic ExecMainCode ExecMainStatus"),
+		"service":   slices.Concat(strings.Fields("Result Type User RemainAfterExit NRestarts MainPID PIDFile ExecStart ExecMainStartTimestampMonotonic ExecMainCode ExecMainStatus"), ofStart),
 		"socket":    strings.Fields("Result User Accept Listen NRefused"),
 		"mount":     strings.Fields("Result Type User Where What"),
 		"automount": strings.Fields("Result Where"),
@@ -68,7 +73,7 @@ func (c *conn) get(properties []property) ([]value, error) {
 	replies, err := c.exchange(calls...)
 	values := make([]value, len(replies))
 	for i := 0; i < len(replies) && err == nil; i++ {
-		values[i], err = valueOf(replies[i].values("v"))
+		values[i], err = valueOf(properties[i].name, replies[i].values("v"))
 	}
 	return values, err
 }
@@ -89,7 +94,8 @@ func (c *conn) selected(q query) (units []listed, err error) {
 		}
 	}
 	for _, u := range loaded {
-		if ofTypes[typeOf(u.Name)] == nil {
+		hasOwnStart := typeOf(u.Name) != "service" && slices.ContainsFunc(q.properties, func(name string) bool { return slices.Contains(ofStart, name) })
+		if ofTypes[typeOf(u.Name)] == nil || hasOwnStart { // sockets and mounts have some of those properties too
 			return nil, errUnsupported
 		}
 		if !slices.Contains(q.names, u.Name) && q.shows(u) {

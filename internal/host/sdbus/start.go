@@ -96,12 +96,10 @@ func (s Service) Options() (options []string) {
 // Start queues the start of a service. After an error, the service never runs. If systemd's reply is lost, Start
 // returns nil, because the service may run: Ended tells.
 func (m Manager) Start(ctx context.Context, s Service) error {
-	c, err := m.dial(ctx)
-	if err != nil {
+	err := m.request(ctx, func(c *conn) error {
+		_, err := c.callManager("StartTransientUnit", "ssa(sv)a(sa(sv))", s.encode)
 		return err
-	}
-	defer c.close()
-	_, err = c.callManager("StartTransientUnit", "ssa(sv)a(sa(sv))", s.encode)
+	})
 	if errors.Is(err, errNoReply) {
 		return nil
 	}
@@ -110,12 +108,11 @@ func (m Manager) Start(ctx context.Context, s Service) error {
 
 // Ended reports whether a unit neither runs nor waits for its start.
 func (m Manager) Ended(ctx context.Context, name string) (bool, error) {
-	c, err := m.dial(ctx)
-	if err != nil {
-		return false, err
-	}
-	defer c.close()
-	units, err := c.list(nil, []string{name})
+	var units []listed
+	err := m.request(ctx, func(c *conn) (err error) {
+		units, err = c.list(nil, []string{name})
+		return err
+	})
 	inUse := func(u listed) bool {
 		hasJob, isDown := u.Job != 0, u.Active == "inactive" || u.Active == "failed"
 		return hasJob || !isDown
@@ -125,12 +122,11 @@ func (m Manager) Ended(ctx context.Context, name string) (bool, error) {
 
 // Commands returns the command lines of a unit's processes.
 func (m Manager) Commands(ctx context.Context, name string) (commands []string, err error) {
-	c, err := m.dial(ctx)
-	if err != nil {
-		return nil, err
-	}
-	defer c.close()
-	r, err := c.callManager("GetUnitProcesses", "s", func(e *encoder) { e.text(name) })
+	var r reply
+	err = m.request(ctx, func(c *conn) (err error) {
+		r, err = c.callManager("GetUnitProcesses", "s", func(e *encoder) { e.text(name) })
+		return err
+	})
 	if err != nil {
 		return nil, err
 	}

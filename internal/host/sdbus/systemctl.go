@@ -36,12 +36,10 @@ func (m Manager) Systemctl(ctx context.Context, args []string) (output string, a
 	if !understood || answer == nil {
 		return "", false
 	}
-	c, err := m.dial(ctx)
-	if err != nil {
-		return "", false
-	}
-	defer c.close()
-	output, err = answer(c, q)
+	err := m.request(ctx, func(c *conn) (err error) {
+		output, err = answer(c, q)
+		return err
+	})
 	return output, err == nil
 }
 

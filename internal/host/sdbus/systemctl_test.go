@@ -12,6 +12,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/google/go-cmp/cmp"
 	"golang.org/x/sys/unix"
@@ -29,7 +30,15 @@ var testUnits = map[string]string{
 	"unloaded.service":  "[Service]\nExecStart=/bin/true",
 	"listening.socket":  "[Socket]\nListenStream=%t/one\nListenDatagram=%t/two",
 	"listening.service": "[Service]\nExecStart=/bin/true",
-	"later.timer":       "[Timer]\nOnActiveSec=1h\nUnit=listening.service",
+	"strict.service": "[Service]\nExecStartPre=-/bin/true\nExecStart=+-/bin/sleep 1000\nEnvironment=A=1 B=/x,y\nEnvironmentFile=-/a\nEnvironmentFile=/b c\nGroup=adm\nSupplementaryGroups=mail news\n" +
+		"WorkingDirectory=-/srv\nLimitNOFILE=infinity\nRuntimeDirectory=a b\nProtectSystem=full\nReadOnlyPaths=-/srv\nSystemCallFilter=~reboot swapon\nRestrictAddressFamilies=AF_UNIX\nNoNewPrivileges=yes\nRootDirectory=/nowhere",
+	"quoted.service":  "[Service]\nExecStart=/bin/true\nEnvironment='A=two words'",
+	"capable.service": "[Service]\nExecStart=/bin/true\nAmbientCapabilities=CAP_CHOWN",
+	"bound.service":   "[Service]\nExecStart=/bin/true\nBindPaths=/srv",
+	"covered.service": "[Service]\nExecStart=/bin/true\nTemporaryFileSystem=/srv",
+	"fenced.service":  "[Service]\nExecStart=/bin/true\nIPAddressDeny=any",
+	"loader.target":   "After=strict.service quoted.service capable.service bound.service covered.service fenced.service",
+	"later.timer":     "[Timer]\nOnActiveSec=1h\nUnit=listening.service",
 }
 
 func systemctl(t *testing.T, args ...string) string {
@@ -77,13 +86,19 @@ func TestAnswersAsSystemctlDoes(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	systemctl(t, "start", "web.service", "broken.service", "listening.socket", "later.timer")
+	systemctl(t, "start", "web.service", "broken.service", "listening.socket", "later.timer", "loader.target")
 	systemctl(t, "start", "--no-block", "starting.service", "waiting.service")
 	if !polltest.Eventually(func() bool { return systemctl(t, "is-active", "starting.service") == "activating\n" }) {
 		t.Fatal("starting.service does not start")
 	}
 	m := Manager(socket)
-	all := "--property=" + strings.Join(slices.Compact(slices.Sorted(slices.Values(slices.Concat(ofAllUnits, slices.Concat(slices.Collect(maps.Values(ofTypes))...))))), ",")
+	names := slices.Compact(slices.Sorted(slices.Values(slices.Concat(ofAllUnits, slices.Concat(slices.Collect(maps.Values(ofTypes))...)))))
+	all, start := "--property="+strings.Join(slices.DeleteFunc(names, func(name string) bool { return slices.Contains(ofStart, name) }), ","), "--property="+strings.Join(ofStart, ",")
+	for _, unit := range []string{"quoted.service", "capable.service", "bound.service", "covered.service", "fenced.service", "listening.socket"} {
+		if out, answered := m.Systemctl(t.Context(), []string{"show", start, unit}); answered {
+			t.Errorf("%s: got %q, want it left to systemctl", unit, out)
+		}
+	}
 	for _, selection := range [][]string{
 		{"--", "web.service", `a\x2db.service`, "broken.service", "starting.service", "waiting.service", "gone.service"},
 		{"--all", "listening.socket", "later.timer", "basic.target"},
@@ -91,6 +106,7 @@ func TestAnswersAsSystemctlDoes(t *testing.T) {
 		{"*ing*.socket", "*ing*.service"},
 		{"--all", "*ing*.service"},
 		{"none*.service"},
+		{start, "web.service", "strict.service"},
 		{"--", mountPoint(t)},
 	} {
 		args := append([]string{"show", all}, selection...)
@@ -112,6 +128,28 @@ func TestAnswersAsSystemctlDoes(t *testing.T) {
 			t.Errorf("%s: got %q, want it left to systemctl", line, out)
 		}
 	}
+}
+
+func TestRequestsShareAConnectionThatStillWorks(t *testing.T) {
+	socket, _ := systemdtest.Inside(t)
+	if socket == "" {
+		return
+	}
+	used := func() (c *conn) {
+		err := Manager(socket).request(t.Context(), func(own *conn) error {
+			c = own
+			_, err := own.list(nil, []string{"basic.target"})
+			return err
+		})
+		if err != nil {
+			t.Fatal(err)
+		}
+		return c
+	}
+	polltest.Until(t, "two requests share a connection", func() bool { first := used(); return used() == first })
+	used().close() // as after a new execution of systemd
+	last := used()
+	polltest.Until(t, "the unused connection is closed", func() bool { return last.socket.SetWriteDeadline(time.Time{}) != nil })
 }
 
 func TestPathsNameTheirMounts(t *testing.T) {
@@ -154,7 +192,7 @@ func FuzzReadReply(f *testing.F) {
 		if err != nil {
 			return
 		}
-		if v, err := valueOf(r.values("v")); err == nil && len(v) > len(message) {
+		if v, err := valueOf("Listen", r.values("v")); err == nil && len(v) > len(message) {
 			t.Errorf("%d values in %d bytes", len(v), len(message))
 		}
 	})
