@@ -56,14 +56,18 @@ func (s *Session) keepsUnit(ctx context.Context) bool {
 	if s.Service.KeepsChildren {
 		return true
 	}
-	const shells = 2 // the one that has reported the exit status may still be there
+	const shells = 2       // the one that has reported the exit status may still be there
 	commands, err := s.Manager.Commands(ctx, s.Service.Name)
-	onlyShells := len(commands) <= shells && !slices.ContainsFunc(commands, func(command string) bool { return command != sessionShell })
+	isOther := func(command string) bool { return command != sessionShell && !isExiting(command) }
+	onlyShells := len(commands) <= shells && !slices.ContainsFunc(commands, isOther)
 	if err != nil || !onlyShells {
 		s.close()
 	}
 	return !s.closed
 }
+
+// isExiting reports whether systemd's text for a process is that of a shell which has lost its command line.
+func isExiting(command string) bool { return command == "" || strings.Trim(command, `"`) == "[sh]" }
 
 // send has the unit run attachDirectly with some arguments.
 func (s *Session) send(ctx context.Context, args []string) error {

@@ -43,7 +43,8 @@ func TestCommand(t *testing.T) {
 
 func TestCommandStreamsUntilItsUnitStops(t *testing.T) {
 	m := systemdtest.Start(t, 0)
-	cmd := m.Command(Command("slow.service", nil, "sh", "-c", "echo started; sleep 1000")...)
+	name := newService().Name // the managers of all tests share one tree of cgroups
+	cmd := m.Command(Command(name, nil, "sh", "-c", "echo started; sleep 1000")...)
 	out, err := cmd.StdoutPipe()
 	if err != nil {
 		t.Fatal(err)
@@ -54,7 +55,7 @@ func TestCommandStreamsUntilItsUnitStops(t *testing.T) {
 	if line, err := bufio.NewReader(out).ReadString('\n'); line != "started\n" {
 		t.Fatalf("got %q, %v", line, err)
 	}
-	if text, err := m.Command("systemctl", "--user", "kill", "--signal=KILL", "slow.service").CombinedOutput(); err != nil {
+	if text, err := m.Command("systemctl", "--user", "kill", "--signal=KILL", name).CombinedOutput(); err != nil {
 		t.Fatalf("%v: %s", err, text)
 	}
 	if _, err := io.ReadAll(out); err != nil || cmd.Wait() == nil {
