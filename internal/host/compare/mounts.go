@@ -19,6 +19,9 @@ const settledMount = 30 * time.Second
 // passing matches the places of the kernel's file systems, of logins and of containers.
 var passing = lazy.Regexp(`^/(proc|sys|dev|home|var/tmp|var/lib/(machines|lxc|lxd|incus|schroot|mock))/`)
 
+// withoutUnit are the mount points that systemd sets up before it has units, and never makes one for.
+var withoutUnit = []string{"/run", "/run/lock"}
+
 var unescape = strings.NewReplacer(`\040`, " ", `\011`, "\t", `\012`, "\n", `\134`, `\`)
 
 // mountPoints returns the type of the file system at each mount point, as systemd sees it.
@@ -53,7 +56,7 @@ func (h *Host) mounts(ctx context.Context) (all []Entry, err error) {
 		for up := where; up != "/" && up != "."; up = filepath.Dir(up) {
 			automatic = automatic || types[up] == "autofs"
 		}
-		if !automatic && where != "/" && !passing().MatchString(where+"/") && !h.Managed(where) {
+		if !automatic && where != "/" && !slices.Contains(withoutUnit, where) && !passing().MatchString(where+"/") && !h.Managed(where) {
 			places = append(places, where)
 		}
 	}

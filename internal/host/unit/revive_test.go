@@ -109,12 +109,13 @@ func TestReviveOpensASocketBesideItsRunningService(t *testing.T) {
 	}
 }
 
-func TestServicesLeavesOutOnlyStoppedOnes(t *testing.T) {
+func TestServicesLeavesOutOnlyStoppedOnesAndTasks(t *testing.T) {
 	s := manager(t, map[string]string{
 		"basic.target":   "[Unit]\nWants=ended.service\n",
 		"ended.service":  "[Service]\nExecStart=true\n",
-		"slow.service":   "[Service]\nType=oneshot\nExecStart=sleep 1000\n",
-		"queued.service": "[Unit]\nWants=slow.service\nAfter=slow.service\n[Service]\nExecStart=sleep 1000\n",
+		"slow.service":   "[Service]\nType=notify\nTimeoutStartSec=infinity\nExecStart=sleep 1000\n",
+		"task.service":   "[Service]\nType=oneshot\nExecStart=sleep 1000\n",
+		"queued.service": "[Unit]\nWants=slow.service task.service\nAfter=slow.service\n[Service]\nExecStart=sleep 1000\n",
 	})
 	if err := s.Restart(t.Context(), "queued.service"); err != nil {
 		t.Fatal(err)
@@ -130,5 +131,6 @@ func TestServicesLeavesOutOnlyStoppedOnes(t *testing.T) {
 		}
 	}
 	until(t, states("ended.service"), "map[ended.service:stopped]")
+	until(t, states("task.service"), "map[task.service:starting]")
 	until(t, states(), "map[queued.service:starting slow.service:starting]")
 }

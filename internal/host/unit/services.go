@@ -40,7 +40,7 @@ type Service struct {
 	// Task is set if it is meant to end: a one-shot, a transient unit, the job of a timer or path
 	// unit, the handler of one connection, or a part of a login. Setup marks a one-shot that then stays active.
 	Task, Setup bool
-	// Resident is set if it is enabled, and no socket or bus starts it on demand. A Task has it only if it was asked for by name.
+	// Resident is set if it is enabled, and no socket or bus starts it on demand.
 	Resident bool
 	// Left is the time since it last left the active state, or Never.
 	Left time.Duration
@@ -71,11 +71,10 @@ func (s Service) DependsOn(name string) bool {
 // Runs reports whether the service is up.
 func (s Service) Runs() bool { return s.State == Running }
 
-const serviceProperties = "Id,LoadState,ActiveState,SubState,Result,Type,RemainAfterExit,Transient,TriggeredBy,Job,NRestarts," +
+const serviceProperties = "Id,LoadState,ActiveState,SubState,Result,Type,RemainAfterExit,Transient,TriggeredBy,UnitFileState,Job,NRestarts," +
 	"ActiveEnterTimestampMonotonic,InactiveExitTimestampMonotonic,ExecMainStartTimestampMonotonic,ActiveExitTimestampMonotonic,Requires,Requisite,BindsTo,PartOf,Wants,After,ConsistsOf,ExecMainCode,ExecMainStatus"
 
-// notStopped returns the names of the services whose state is not Stopped. It is much cheaper than
-// "systemctl show", for which systemd sends several hundred properties of each unit.
+// notStopped returns the names of the services whose state is not Stopped.
 func (s *Systemd) notStopped(ctx context.Context) (names []string, err error) {
 	// Without --all, systemctl leaves out exactly the inactive units that have no job.
 	text, err := s.Ask(ctx, "systemctl", "list-units", "--plain", "--no-legend", "--full", "--type=service")
@@ -91,17 +90,46 @@ func (s *Systemd) notStopped(ctx context.Context) (names []string, err error) {
 	return names, nil
 }
 
+// daemons returns the names of the services that are neither Stopped nor a Task. Most services of a host are tasks, and describing
+// one is costly: for UnitFileState, systemd searches all its directories, again after each reload.
+func (s *Systemd) daemons(ctx context.Context) (names []string, err error) {
+	all, err := s.notStopped(ctx)
+	if len(all) == 0 {
+		return nil, err
+	}
+	text, err := s.Ask(ctx, "systemctl", append([]string{"show", "--all", "--property=" + taskProperties, "--"}, all...)...)
+	if err != nil {
+		return nil, fmt.Errorf("list services: %w", err)
+	}
+	for part := range strings.SplitSeq(text, "\n\n") {
+		if u := parse(part); u["Id"] != "" && !isTask(u) {
+			names = append(names, u["Id"])
+		}
+	}
+	return names, nil
+}
+
+// taskProperties are those that isTask reads.
+const taskProperties = "Id,Type,Transient,TriggeredBy"
+
+func isTask(u map[string]string) bool {
+	name, triggers := u["Id"], u["TriggeredBy"]
+	isJob := u["Type"] == "oneshot" || u["Transient"] == "yes" || strings.Contains(triggers, ".timer") || strings.Contains(triggers, ".path")
+	handlesConnection := triggers != "" && strings.Contains(name, "@")
+	ofLogin := strings.HasPrefix(name, "user@") || strings.Contains(name, "getty")
+	return isJob || handlesConnection || ofLogin
+}
+
 // provides reports whether a unit is of a type that services depend on.
 func provides(name string) bool {
 	return slices.Contains([]string{".service", ".socket", ".target"}, filepath.Ext(name))
 }
 
-// Services returns the named services, sockets and targets, or all services that are not stopped.
+// Services returns the named services, sockets and targets, or all services that are neither stopped nor tasks.
 func (s *Systemd) Services(ctx context.Context, names ...string) ([]Service, error) {
-	listsAll := len(names) == 0
-	if listsAll {
+	if len(names) == 0 {
 		var err error
-		if names, err = s.notStopped(ctx); len(names) == 0 {
+		if names, err = s.daemons(ctx); len(names) == 0 {
 			return nil, err
 		}
 	}
@@ -115,44 +143,15 @@ func (s *Systemd) Services(ctx context.Context, names ...string) ([]Service, err
 	}
 	seen := time.Now()
 	var all []Service
-	var mayReside []string
 	for part := range strings.SplitSeq(text, "\n\n") {
 		if u := parse(part); u["LoadState"] == "loaded" && provides(u["Id"]) {
 			service := serviceOf(u, time.Duration(now.Nano()))
 			service.Seen = seen
 			all = append(all, service)
-			if onDemand := u["TriggeredBy"] != "" || u["Type"] == "dbus"; !onDemand && (!service.Task || !listsAll) {
-				mayReside = append(mayReside, service.Name)
-			}
 		}
-	}
-	enabled, err := s.enabled(ctx, mayReside)
-	if err != nil {
-		return nil, err
-	}
-	for i := range all {
-		all[i].Resident = slices.Contains(mayReside, all[i].Name) && enabled[all[i].Name]
 	}
 	ordering.Sort(all, func(a, b Service) int { return strings.Compare(a.Name, b.Name) })
 	return all, nil
-}
-
-// enabled returns those of some units that are enabled. systemd searches all its directories for each, again after every
-// reload. That costs more than all other properties together, so callers name few.
-func (s *Systemd) enabled(ctx context.Context, names []string) (map[string]bool, error) {
-	if len(names) == 0 {
-		return nil, nil
-	}
-	text, err := s.Ask(ctx, "systemctl", append([]string{"show", "--all", "--property=Id,UnitFileState", "--"}, names...)...)
-	if err != nil {
-		return nil, fmt.Errorf("list services: %w", err)
-	}
-	enabled := map[string]bool{}
-	for part := range strings.SplitSeq(text, "\n\n") {
-		u := parse(part)
-		enabled[u["Id"]] = u["UnitFileState"] == "enabled"
-	}
-	return enabled, nil
 }
 
 func serviceOf(u map[string]string, now time.Duration) Service {
@@ -185,10 +184,9 @@ func serviceOf(u map[string]string, now time.Duration) Service {
 	orderly := slices.Contains([]string{exited + " 0", exited + " 143", killed + " 15"}, u["ExecMainCode"]+" "+u["ExecMainStatus"])
 	s.ShutDown = s.State == Failed && s.Result == "exit-code" && orderly && s.Left < s.Age
 	s.Killed = s.State == Failed && s.Result == "signal" && u["ExecMainCode"] == killed && u["ExecMainStatus"] == "9"
-	triggers := u["TriggeredBy"]
 	s.Setup = u["Type"] == "oneshot" && u["RemainAfterExit"] == "yes" && u["Transient"] != "yes"
-	s.Task = u["Type"] == "oneshot" || u["Transient"] == "yes" || strings.Contains(triggers, ".timer") || strings.Contains(triggers, ".path") ||
-		triggers != "" && strings.Contains(s.Name, "@") || strings.HasPrefix(s.Name, "user@") || strings.Contains(s.Name, "getty")
+	s.Task = isTask(u)
+	s.Resident = u["UnitFileState"] == "enabled" && u["TriggeredBy"] == "" && u["Type"] != "dbus"
 	return s
 }
 

@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-func TestListAsksOnlyWhetherDaemonsAreEnabled(t *testing.T) {
+func TestListDescribesNoTasks(t *testing.T) {
 	units := map[string]string{
 		"web.service":      "Type=simple\nUnitFileState=enabled",
 		"by-hand.service":  "Type=simple\nUnitFileState=disabled",
@@ -40,7 +40,7 @@ func TestListAsksOnlyWhetherDaemonsAreEnabled(t *testing.T) {
 		}
 		return found
 	}
-	if got := residents(); !slices.Equal(got, []string{"web.service"}) || !slices.Equal(searched, []string{"by-hand.service", "web.service"}) {
+	if got := residents(); !slices.Equal(got, []string{"web.service"}) || !slices.Equal(searched, []string{"by-hand.service", "socketed.service", "web.service"}) {
 		t.Errorf("got the residents %v after asking for %v", got, searched)
 	}
 	if got := residents("setup.service", "socketed.service"); !slices.Equal(got, []string{"setup.service"}) {
