@@ -122,13 +122,9 @@ func readProcess(pid int) (process, bool) {
 }
 
 // connections counts the established TCP connections from an address to a service of this host.
-func connections(from netip.Addr, to netip.AddrPort) (n int, err error) {
-	err = eachTCP(func(s procnet.Socket) {
-		if s.State == procnet.Established && s.Local == to && s.Remote.Addr() == from {
-			n++
-		}
-	})
-	return n, err
+func connections(from netip.Addr, to netip.AddrPort) (int, error) {
+	all, err := procnet.Connections("/", func(s procnet.Socket) bool { return s.Local == to && s.Remote.Addr() == from })
+	return len(all), err
 }
 
 // eachTCP visits this host's TCP sockets.
