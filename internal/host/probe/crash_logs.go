@@ -1,8 +1,8 @@
 package probe
 
 import (
-	"context"
 	"fmt"
+	"maps"
 	"regexp"
 	"slices"
 	"strings"
@@ -63,27 +63,33 @@ func (r reporter) mastersOf(m systemd.Members) (masters []master) {
 	return masters
 }
 
-// loggedCrashes returns the crashes that the services' master processes have logged. The journal
-// takes a record's sender from the kernel.
-func (h *Host) loggedCrashes(ctx context.Context, q CrashQuery, services map[string]systemd.Members) (crashes []crash, err error) {
+// mastersIn returns the master processes of some services.
+func mastersIn(names []string, services map[string]systemd.Members) map[string][]master {
 	masters := map[string][]master{}
-	var query []string
-	for _, name := range q.LogsOf {
+	for _, name := range names {
 		for _, r := range reporters {
 			masters[name] = append(masters[name], r.mastersOf(services[name])...)
 		}
+	}
+	return masters
+}
+
+// sendersOf returns the journal's matches for the records of some master processes. The journal takes a record's sender from the kernel.
+func sendersOf(q CrashQuery, masters map[string][]master) (matches []string) {
+	for _, name := range slices.Sorted(maps.Keys(masters)) {
 		for _, m := range masters[name] {
 			sender := fmt.Sprint("_PID=", m.PID)
 			if q.Baseline {
 				sender = fmt.Sprint("_UID=", m.UID)
 			}
-			query = append(query, "_SYSTEMD_UNIT="+name, sender)
+			matches = append(matches, "_SYSTEMD_UNIT="+name, sender)
 		}
 	}
-	if len(query) == 0 {
-		return nil, nil
-	}
-	records, err := readJournal(ctx, h.Ask, q.Since, "MESSAGE,_SYSTEMD_UNIT,_PID,_UID,_COMM", append([]string{"--grep=" + crashLines(reporters...)}, query...)...)
+	return matches
+}
+
+// loggedCrashes returns the crashes that the master processes have logged.
+func loggedCrashes(q CrashQuery, masters map[string][]master, records []journalRecord) (crashes []crash) {
 	for _, r := range records {
 		wrote := func(m master) bool {
 			predecessor := q.Baseline && string(r.Name) == m.Name && r.UID.number() == int64(m.UID)
@@ -93,5 +99,5 @@ func (h *Host) loggedCrashes(ctx context.Context, q CrashQuery, services map[str
 			crashes = append(crashes, crash{unit: string(r.Unit), at: r.time()})
 		}
 	}
-	return crashes, err
+	return crashes
 }

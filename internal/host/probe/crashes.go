@@ -60,11 +60,16 @@ func (h *Host) Crashes(ctx context.Context, q CrashQuery) (Crashes, error) {
 		return nil, err
 	}
 	var sources [3][]crash
-	var errs [3]error
+	var errs [2]error
 	var running sync.WaitGroup
 	running.Go(func() { sources[0], errs[0] = h.dumped(ctx, h.Ask, q.Since) })
-	running.Go(func() { sources[1], errs[1] = h.kernelFaults(ctx, q, services) })
-	running.Go(func() { sources[2], errs[2] = h.loggedCrashes(ctx, q, services) })
+	masters := mastersIn(q.LogsOf, services)
+	var records []journalRecord
+	sources[1], errs[1] = h.kernelFaults(ctx, q, services, func() (faults []fault, err error) {
+		records, err = h.crashRecords(ctx, q, masters)
+		return faultsIn(records), err
+	})
+	sources[2] = loggedCrashes(q, masters, records)
 	running.Wait()
 	if q.ThisRun {
 		err = h.dropEarlierRuns(ctx, sources[:])
@@ -79,6 +84,16 @@ func (h *Host) Crashes(ctx context.Context, q CrashQuery) (Crashes, error) {
 		}
 	}
 	return all, errors.Join(err, errors.Join(errs[:]...))
+}
+
+// crashRecords returns the messages about crashes from the kernel and from some master processes, with one call of journalctl.
+func (h *Host) crashRecords(ctx context.Context, q CrashQuery, masters map[string][]master) ([]journalRecord, error) {
+	query := []string{"--grep=" + kernelFault, "_TRANSPORT=kernel"}
+	if senders := sendersOf(q, masters); len(senders) > 0 {
+		query[0] += "|" + crashLines(reporters...)
+		query = slices.Concat(query, []string{"+"}, senders)
+	}
+	return readJournal(ctx, h.Ask, q.Since, "MESSAGE,_TRANSPORT,_SYSTEMD_UNIT,_PID,_UID,_COMM", query...)
 }
 
 // dropEarlierRuns removes from each source the crashes from before their service last started.

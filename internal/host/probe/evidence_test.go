@@ -35,10 +35,12 @@ func TestKernelFaultCountsOnlyForAThreadThatWasSeen(t *testing.T) {
 	} {
 		before, h := nginx(10, 91), &Host{}
 		now := time.Now()
-		h.Ask = said(map[string]string{"_TRANSPORT=kernel": fmt.Sprintf(`{"__REALTIME_TIMESTAMP":"%d","MESSAGE":%q}`, now.Add(c.after).UnixMicro(), c.message)})
+		h.Ask = said(map[string]string{"_TRANSPORT=kernel": fmt.Sprintf(`{"__REALTIME_TIMESTAMP":"%d","_TRANSPORT":"kernel","MESSAGE":%q}`, now.Add(c.after).UnixMicro(), c.message)})
 		h.threads.note(before, now)
 		h.threads.note(nginx(10, 92), now.Add(5*time.Second))
-		faults, err := h.readFaults(t.Context(), time.Time{})
+		records, err := h.crashRecords(t.Context(), CrashQuery{}, nil)
+		forged := journalRecord{Message: journalText(c.message), Transport: "stdout"}
+		faults := faultsIn(append(records, forged))
 		for range 2 { // each query reads the same messages again
 			proven, named := h.threads.attribute(faults, time.Time{}), byName(faults, nginx(10, 92))
 			if len(faults) != 1 || len(proven) != c.proven || len(named) != c.named || err != nil {
@@ -60,7 +62,9 @@ func TestOnlyAMasterReportsCrashes(t *testing.T) {
 		want    int
 	}{{10, ofShell, 1}, {11, ofNginx, 1}, {11, ofShell, 0}, {12, ofNginx, 0}, {13, ofShell, 0}, {14, ofShell, 0}} {
 		h := &Host{Ask: said(map[string]string{"journalctl": fmt.Sprintf(`{"__REALTIME_TIMESTAMP":"1","_SYSTEMD_UNIT":"web.service","_PID":"%d","MESSAGE":%q}`, c.pid, c.message)})}
-		if got, err := h.loggedCrashes(t.Context(), CrashQuery{LogsOf: []string{"web.service"}}, services); len(got) != c.want || err != nil {
+		masters := mastersIn([]string{"web.service"}, services)
+		records, err := h.crashRecords(t.Context(), CrashQuery{}, masters)
+		if got := loggedCrashes(CrashQuery{}, masters, records); len(got) != c.want || err != nil {
 			t.Errorf("%+v: got %v, %v", c, got, err)
 		}
 	}

@@ -22,6 +22,8 @@ type journalRecord struct {
 	PID     journalText `json:"_PID"`
 	UID     journalText `json:"_UID"`
 	Name    journalText `json:"_COMM"`
+	// Transport is "kernel" for the kernel's own log.
+	Transport journalText `json:"_TRANSPORT"`
 
 	DumpedUnit    journalText `json:"COREDUMP_UNIT"`
 	DumpedUID     journalText `json:"COREDUMP_UID"`

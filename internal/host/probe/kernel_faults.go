@@ -106,10 +106,10 @@ func (l *threadLog) attribute(faults []fault, since time.Time) (all []crash) {
 
 // kernelFaults returns the faults of threads that were seen in a service. Workers may live shorter
 // than the time between two queries, so it keeps looking for a while if the names suggest such crashes.
-func (h *Host) kernelFaults(ctx context.Context, q CrashQuery, services map[string]systemd.Members) ([]crash, error) {
+func (h *Host) kernelFaults(ctx context.Context, q CrashQuery, services map[string]systemd.Members, read func() ([]fault, error)) ([]crash, error) {
 	for end := time.Now().Add(followFor); ; {
 		h.threads.note(services, time.Now())
-		faults, err := h.readFaults(ctx, q.Since)
+		faults, err := read()
 		alleged := byName(faults, services)
 		if q.Baseline {
 			return alleged, err
@@ -138,15 +138,14 @@ func lacksProof(alleged, proven Crashes) bool {
 	return false
 }
 
-func (h *Host) readFaults(ctx context.Context, since time.Time) (faults []fault, err error) {
-	records, err := readJournal(ctx, h.Ask, since, "MESSAGE", "--grep="+kernelFault, "_TRANSPORT=kernel")
+func faultsIn(records []journalRecord) (faults []fault) {
 	for _, r := range records {
-		if match := kernelFaultLine().FindStringSubmatch(string(r.Message)); match != nil {
+		if match := kernelFaultLine().FindStringSubmatch(string(r.Message)); match != nil && r.Transport == "kernel" {
 			thread, _ := strconv.Atoi(match[2]) // digits
 			faults = append(faults, fault{thread, match[1], string(r.Message), r.time()})
 		}
 	}
-	return faults, err
+	return faults
 }
 
 // byName guesses the service of each fault: one that has started a process of that name since.
