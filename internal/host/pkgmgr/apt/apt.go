@@ -8,6 +8,8 @@ package apt
 
 import (
 	"context"
+	"errors"
+	"io/fs"
 	"os"
 	"path/filepath"
 	"slices"
@@ -19,6 +21,8 @@ import (
 type manager struct {
 	pkgmgr.Options
 	view bool // whether apt reads the copy of dpkg's database that hiding wrote
+	// listings are those of listingsOf, while the packages of one preparation are saved.
+	listings map[string]string
 }
 
 // New returns the Manager of a Debian or Ubuntu host. It touches nothing on the host.
@@ -36,8 +40,17 @@ var common = []string{
 
 // apt runs apt-get or apt-cache.
 func (m manager) apt(ctx context.Context, program string, args ...string) (string, error) {
-	out, err := m.Run(ctx, program, slices.Concat(args, common, m.indexOptions(ctx))...)
+	out, err := m.Run(ctx, program, slices.Concat(args, common, m.indexOptions(ctx), m.architectureOptions())...)
 	return out, explain(out, err)
+}
+
+// architectureOptions keep apt from starting dpkg in each call to ask for foreign architectures, if dpkg has none.
+// apt asks only if its own list is empty. It drops an empty entry, and keeps those of the host's settings.
+func (m manager) architectureOptions() []string {
+	if _, err := os.Stat(m.Path("var/lib/dpkg/arch")); !errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	return []string{"-o", "APT::Architectures::="}
 }
 
 // indexOptions give apt an index in the scratch directory if the host keeps none, as images for containers do.

@@ -36,6 +36,13 @@ func (p *preparation) fetch(ctx context.Context, t pkgmgr.Transaction) (pkgmgr.T
 	if err := p.download(ctx, old, map[packages.Package]error{}); err != nil { // what is still missing is repacked
 		return t, err
 	}
+	var unsaved []packages.Package
+	for _, c := range t.Changes {
+		if installed := p.host[idOf(c.Package)].Package; failed[c.Package] == nil && c.Old != "" && !p.Cache.Has(deb(installed)) {
+			unsaved = append(unsaved, installed)
+		}
+	}
+	p.listings = p.listingsOf(ctx, unsaved)
 	installed := p.host.index()
 	for i, c := range t.Changes {
 		if failed[c.Package] == nil && c.Old != "" {

@@ -33,3 +33,18 @@ func TestIndexInScratchOnlyIfTheHostKeepsNone(t *testing.T) {
 		t.Error("apt has kept no index for its next call")
 	}
 }
+
+func TestArchitecturesOfTheSettingsCountWithoutThoseOfDpkg(t *testing.T) {
+	h := newHost(t)
+	h.publish("app=1")
+	h.publish("lib:i386=1")
+	h.start("app lib:i386")
+	h.publish("app=2")
+	h.publish("lib:i386=2")
+	h.refresh()
+	h.must(os.Remove(h.Path("var/lib/dpkg/arch")))
+	list, err := h.Pending(t.Context())
+	if h.must(err); len(list.Updates) != 2 {
+		t.Errorf("got the updates %v, want app and lib:i386", list.Updates)
+	}
+}

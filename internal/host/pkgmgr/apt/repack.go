@@ -66,6 +66,31 @@ func (m manager) statusOf(ctx context.Context, p packages.Package) (string, erro
 	return m.Ask(ctx, "dpkg-query", "--status", qualified(p)) // the whole may exceed the limit of output
 }
 
+// listingsOf returns the files of several installed packages from one call of dpkg-query, by qualified name.
+// It returns nil if that fails, as when the output is too long.
+func (m manager) listingsOf(ctx context.Context, pkgs []packages.Package) map[string]string {
+	if len(pkgs) < 2 {
+		return nil
+	}
+	out, err := m.Ask(ctx, "dpkg-query", append([]string{"--listfiles"}, each(pkgs, qualified)...)...)
+	parts := strings.Split(out, "\n\n")
+	if err != nil || len(parts) != len(pkgs) {
+		return nil
+	}
+	listings := map[string]string{}
+	for i, p := range pkgs {
+		listings[qualified(p)] = parts[i]
+	}
+	return listings
+}
+
+func (m manager) listingOf(ctx context.Context, p packages.Package) (string, error) {
+	if listing, known := m.listings[qualified(p)]; known {
+		return listing, nil
+	}
+	return m.Ask(ctx, "dpkg-query", "--listfiles", qualified(p))
+}
+
 // repack writes a package file from the installed files of a package.
 //
 // dpkg-repack is rarely installed, and it packs edited configuration files as if the package had shipped
@@ -73,7 +98,7 @@ func (m manager) statusOf(ctx context.Context, p packages.Package) (string, erro
 // the file and the checksum that marks it as edited.
 func (m manager) repack(ctx context.Context, out *os.File, p packages.Package) error {
 	status, errStatus := m.statusOf(ctx, p)
-	listing, errList := m.Ask(ctx, "dpkg-query", "--listfiles", p.Name+":"+p.Arch)
+	listing, errList := m.listingOf(ctx, p)
 	control, errControl := m.controlFiles(p)
 	if err := errors.Join(errStatus, errList, errControl); err != nil {
 		return err
