@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/afloat-project/afloat/internal/agent/settings"
+	"github.com/afloat-project/afloat/internal/base/garbage"
 	"github.com/afloat-project/afloat/internal/base/ordering"
 	"github.com/afloat-project/afloat/internal/base/wait"
 	"github.com/afloat-project/afloat/internal/host/probe"
@@ -63,7 +64,9 @@ func (a *Agent) followServices(ctx context.Context) {
 		if mayLook && stamp == looked {
 			s.setServing(serving, a.checkDone)
 		} else if mayLook {
+			end := garbage.Allow()
 			units, err := a.host.Services(ctx, time.Time{})
+			end()
 			if err == nil {
 				looked = stamp
 				s.found.Store(&wire.Services{Units: units, Drained: drained, Serving: serving})

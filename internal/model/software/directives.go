@@ -154,12 +154,42 @@ func (s syntax) parse(text string, include func(pattern string) directives) dire
 	return open[0].block
 }
 
-var nginxWords = lazy.Regexp(`(?s)#[^\n]*|"(?:\\.|[^"\\])*"|'(?:\\.|[^'\\])*'|[{};]|(?:\\.|\$\{|[^\s{;])+`)
+// cutNginxWord returns the first comment, quoted text, sign or word of a text that does not begin with a space.
+// A regular expression takes ten times as long, and a configuration is read several times in each update.
+func cutNginxWord(text string) (word, rest string) {
+	end := 1
+	switch first := text[0]; first {
+	case '#':
+		word, rest, _ = strings.Cut(text, "\n")
+		return word, rest
+	case '{', '}', ';':
+		return text[:1], text[1:]
+	case '"', '\'':
+		for ; end < len(text) && text[end] != first; end++ {
+			if text[end] == '\\' {
+				end++
+			}
+		}
+		if end < len(text) {
+			return text[:end+1], text[end+1:]
+		}
+	}
+	for end = 0; end < len(text) && strings.IndexByte(nginxSpaces+"{;", text[end]) < 0; end++ {
+		if pair := text[end:min(end+2, len(text))]; pair == "${" || len(pair) == 2 && pair[0] == '\\' {
+			end++
+		}
+	}
+	return text[:end], text[end:]
+}
+
+const nginxSpaces = " \t\n\f\r"
 
 // splitNginx reads statements that end with a semicolon.
 func splitNginx(text string, emit func([]string, ending)) {
 	var words []string
-	for _, word := range nginxWords().FindAllString(text, -1) {
+	for text = strings.TrimLeft(text, nginxSpaces); text != ""; text = strings.TrimLeft(text, nginxSpaces) {
+		var word string
+		word, text = cutNginxWord(text)
 		if i := slices.Index([]string{nothing: ";", opens: "{", closes: "}"}, word); i >= 0 {
 			emit(words, ending(i))
 			words = nil
