@@ -63,13 +63,12 @@ func (h *Host) Crashes(ctx context.Context, q CrashQuery) (Crashes, error) {
 	var errs [2]error
 	var running sync.WaitGroup
 	running.Go(func() { sources[0], errs[0] = h.dumped(ctx, h.Ask, q.Since) })
-	masters := mastersIn(q.LogsOf, services)
-	var records []journalRecord
-	sources[1], errs[1] = h.kernelFaults(ctx, q, services, func() (faults []fault, err error) {
-		records, err = h.crashRecords(ctx, q, masters)
+	unread := mastersIn(q.LogsOf, services) // later reads only follow the kernel's log
+	sources[1], errs[1] = h.kernelFaults(ctx, q, services, func() ([]fault, error) {
+		records, err := h.crashRecords(ctx, q, unread)
+		sources[2], unread = append(sources[2], loggedCrashes(q, unread, records)...), nil
 		return faultsIn(records), err
 	})
-	sources[2] = loggedCrashes(q, masters, records)
 	running.Wait()
 	if q.ThisRun {
 		err = h.dropEarlierRuns(ctx, sources[:])
@@ -86,14 +85,25 @@ func (h *Host) Crashes(ctx context.Context, q CrashQuery) (Crashes, error) {
 	return all, errors.Join(err, errors.Join(errs[:]...))
 }
 
-// crashRecords returns the messages about crashes from the kernel and from some master processes, with one call of journalctl.
+// crashRecords returns the messages about crashes from the kernel and from some master processes. That takes one call of
+// journalctl, unless a flood from one of the two might hide the other.
 func (h *Host) crashRecords(ctx context.Context, q CrashQuery, masters map[string][]master) ([]journalRecord, error) {
-	query := []string{"--grep=" + kernelFault, "_TRANSPORT=kernel"}
-	if senders := sendersOf(q, masters); len(senders) > 0 {
-		query[0] += "|" + crashLines(reporters...)
-		query = slices.Concat(query, []string{"+"}, senders)
+	read := func(pattern string, matches ...string) ([]journalRecord, bool, error) {
+		return readJournal(ctx, h.Ask, q.Since, "MESSAGE,_TRANSPORT,_SYSTEMD_UNIT,_PID,_UID,_COMM", append([]string{"--grep=" + pattern}, matches...)...)
 	}
-	return readJournal(ctx, h.Ask, q.Since, "MESSAGE,_TRANSPORT,_SYSTEMD_UNIT,_PID,_UID,_COMM", query...)
+	const ofKernel = "_TRANSPORT=kernel"
+	senders := sendersOf(q, masters)
+	if len(senders) == 0 {
+		faults, _, err := read(kernelFault, ofKernel)
+		return faults, err
+	}
+	both, flooded, err := read(kernelFault+"|"+crashLines(reporters...), append([]string{ofKernel, "+"}, senders...)...)
+	if !flooded {
+		return both, err
+	}
+	faults, _, errFaults := read(kernelFault, ofKernel)
+	logged, _, errLogged := read(crashLines(reporters...), senders...)
+	return append(faults, logged...), errors.Join(errFaults, errLogged)
 }
 
 // dropEarlierRuns removes from each source the crashes from before their service last started.

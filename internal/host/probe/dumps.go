@@ -45,7 +45,7 @@ func (h *Host) dumped(ctx context.Context, run boot.Runner, since time.Time) (cr
 	if Stamp(h.Root, coredumpPrograms) == "" { // Debian and Ubuntu do not install it by default
 		return nil, nil
 	}
-	records, err := readJournal(ctx, run, since, "COREDUMP_UNIT,COREDUMP_UID,COREDUMP_EXE", dumped, byItself)
+	records, _, err := readJournal(ctx, run, since, "COREDUMP_UNIT,COREDUMP_UID,COREDUMP_EXE", dumped, byItself)
 	byUnit := map[string][]journalRecord{}
 	for _, r := range records {
 		if name := string(r.DumpedUnit); strings.HasSuffix(name, ".service") && !restart.UserControlled(name) {

@@ -5,9 +5,11 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"slices"
 	"testing"
 	"time"
 
+	"github.com/afloat-project/afloat/internal/base/subprocess"
 	systemd "github.com/afloat-project/afloat/internal/host/unit"
 )
 
@@ -67,6 +69,21 @@ func TestOnlyAMasterReportsCrashes(t *testing.T) {
 		if got := loggedCrashes(CrashQuery{}, masters, records); len(got) != c.want || err != nil {
 			t.Errorf("%+v: got %v, %v", c, got, err)
 		}
+	}
+}
+
+func TestAFloodOfAMasterHidesNoFault(t *testing.T) {
+	const ofMaster = `{"__REALTIME_TIMESTAMP":"1","_SYSTEMD_UNIT":"web.service","_PID":"10","MESSAGE":"Segmentation fault"}`
+	masters := mastersIn([]string{"web.service"}, map[string]systemd.Members{"web.service": systemd.MembersOf([]systemd.Process{{PID: 10, Program: "/usr/bin/dash"}}, 10)})
+	h := &Host{Ask: func(_ context.Context, _ string, args ...string) (string, error) {
+		if slices.Contains(args, "_PID=10") {
+			return ofMaster, subprocess.ErrOutputLimit
+		}
+		return `{"__REALTIME_TIMESTAMP":"2","_TRANSPORT":"kernel","MESSAGE":"db[91]: segfault at 0"}`, nil
+	}}
+	records, err := h.crashRecords(t.Context(), CrashQuery{}, masters)
+	if faults, logged := faultsIn(records), loggedCrashes(CrashQuery{}, masters, records); len(faults) != 1 || len(logged) != 1 || err != nil {
+		t.Errorf("got the faults %v and the logged crashes %v (%v), want one of each", faults, logged, err)
 	}
 }
 

@@ -49,14 +49,15 @@ func (t journalText) number() int64 {
 func (r journalRecord) time() time.Time { return time.UnixMicro(r.At.number()) }
 
 // readJournal returns some fields of the records that a query selects. After a flood, it returns the first ones.
-func readJournal(ctx context.Context, run boot.Runner, since time.Time, fields string, query ...string) (all []journalRecord, err error) {
+func readJournal(ctx context.Context, run boot.Runner, since time.Time, fields string, query ...string) (all []journalRecord, flooded bool, err error) {
 	text, err := run(ctx, "journalctl", append([]string{"--quiet", "--no-pager", "--output=json", "--output-fields=" + fields,
 		fmt.Sprintf("--since=@%d", since.Unix())}, query...)...)
 	// With --grep, journalctl also fails if nothing matches, and if it was built without that option.
 	complaint := boot.Complaint(err)
 	nothing := text == "" && ctx.Err() == nil && (complaint == "" || strings.Contains(complaint, "pattern matching"))
-	if err != nil && !nothing && !errors.Is(err, subprocess.ErrOutputLimit) {
-		return nil, fmt.Errorf("look for crashed processes: %w", err)
+	flooded = errors.Is(err, subprocess.ErrOutputLimit)
+	if err != nil && !nothing && !flooded {
+		return nil, false, fmt.Errorf("look for crashed processes: %w", err)
 	}
 	for line := range strings.Lines(text) {
 		var r journalRecord
@@ -64,5 +65,5 @@ func readJournal(ctx context.Context, run boot.Runner, since time.Time, fields s
 			all = append(all, r)
 		}
 	}
-	return all, nil
+	return all, flooded, nil
 }
