@@ -23,7 +23,7 @@ var capabilities = strings.Fields(`chown dac_override dac_read_search fowner fse
 	mac_override mac_admin syslog wake_alarm block_suspend audit_read perfmon bpf checkpoint_restore`)
 
 var (
-	privileged  = lazy.Regexp(` ; flags=[^;]*(privileged|no-setuid)`)
+	privileged  = lazy.Regexp(` ; flags=[^;\n]*(privileged|no-setuid)`)
 	credentials = lazy.Regexp(`(?m)^Uid:(.*)\nGid:(.*)(?s:.*)\nGroups:(.*)(?s:.*)\nCapAmb:\t(\w+)`)
 )
 

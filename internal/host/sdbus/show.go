@@ -94,7 +94,7 @@ func (c *conn) selected(q query) (units []listed, err error) {
 		}
 	}
 	for _, u := range loaded {
-		hasOwnStart := typeOf(u.Name) != "service" && slices.ContainsFunc(q.properties, func(name string) bool { return slices.Contains(ofStart, name) })
+		hasOwnStart := typeOf(u.Name) != "service" && q.asksForStart()
 		if ofTypes[typeOf(u.Name)] == nil || hasOwnStart { // sockets and mounts have some of those properties too
 			return nil, errUnsupported
 		}
@@ -103,6 +103,10 @@ func (c *conn) selected(q query) (units []listed, err error) {
 		}
 	}
 	return units, nil
+}
+
+func (q query) asksForStart() bool {
+	return slices.ContainsFunc(q.properties, func(name string) bool { return slices.Contains(ofStart, name) })
 }
 
 // errChanged means that a unit has changed its state while its properties were read.
@@ -123,6 +127,11 @@ func (c *conn) show(q query) (string, error) {
 	values, err := c.get(slices.Concat(asked...))
 	if err != nil {
 		return "", err
+	}
+	if q.asksForStart() { // a reload leaves that time as it is, and must not give one command the user of another
+		if again, err := c.get(slices.Concat(asked...)); err != nil || !slices.EqualFunc(values, again, slices.Equal) {
+			return "", errChanged
+		}
 	}
 	blocks := make([]string, len(units))
 	for i, own := range asked {
