@@ -92,7 +92,7 @@ func lockHolder(path string) string {
 // Needs returns the space that installing a transaction takes. A new kernel is assumed to need a
 // fifth more of /boot than the running one.
 func (o Options) Needs(t Transaction) []Need {
-	needs := []Need{{o.Path("usr"), t.Space}, {o.Path("var/lib"), 0}}
+	needs := append([]Need{{o.Path("usr"), t.Space}, {o.Path("var/lib"), 0}}, o.needsElsewhere(t)...)
 	for _, c := range t.Changes {
 		if c.Kernel() == "" {
 			continue
