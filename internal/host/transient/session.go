@@ -56,7 +56,7 @@ func (s *Session) keepsUnit(ctx context.Context) bool {
 	if s.Service.KeepsChildren {
 		return true
 	}
-	const shells = 2       // the one that has reported the exit status may still be there
+	const shells = 2 // the one that has reported the exit status may still be there
 	commands, err := s.Manager.Commands(ctx, s.Service.Name)
 	isOther := func(command string) bool { return command != sessionShell && !isExiting(command) }
 	onlyShells := len(commands) <= shells && !slices.ContainsFunc(commands, isOther)
