@@ -31,7 +31,7 @@ const pathSetting = "DPkg::Path"
 
 // dpkgSettings returns how apt runs dpkg, with pkgmgr.ScriptPath first in its PATH.
 func (m manager) dpkgSettings(ctx context.Context) (settings, error) {
-	out, err := m.Ask(ctx, "apt-config", "dump", "--no-empty", "--format", "%F %V%n", "DPkg", "Dir::Bin::dpkg")
+	out, err := m.Ask(ctx, "apt-config", append([]string{"dump", "--no-empty", "--format", "%F %V%n", "DPkg", "Dir::Bin::dpkg"}, m.architectureOptions()...)...)
 	if err != nil {
 		return nil, fmt.Errorf("read apt's configuration: %w", err)
 	}
@@ -41,6 +41,29 @@ func (m manager) dpkgSettings(ctx context.Context) (settings, error) {
 		all = slices.Insert(all, 0, setting{strings.ToLower(pathSetting), dir + ":" + path})
 	}
 	return all, nil
+}
+
+const (
+	hooksBeforeInstall = "DPkg::Pre-Install-Pkgs"
+	// preconfigure is debconf's stock entry in that list. It runs the packages' config scripts early, so that a person can answer
+	// all questions at once. Nobody is asked here, and each postinst runs its config script again, as after "dpkg --install".
+	preconfigure = "/usr/sbin/dpkg-preconfigure --apt || true"
+)
+
+// withoutPreconfiguring returns the options with which apt runs all of the host's hooks but that one.
+func (m manager) withoutPreconfiguring(all settings) []string {
+	const file = ".hooks.conf" // only a file can empty a list
+	hooks := all.list(hooksBeforeInstall)
+	if !slices.Contains(hooks, preconfigure) || m.writeCache(file, "#clear "+hooksBeforeInstall+";\n") != nil { // it only costs time
+		return nil
+	}
+	options := []string{"--config-file", m.Cache.Path(file)}
+	for _, command := range hooks {
+		if command != preconfigure {
+			options = append(options, "-o", hooksBeforeInstall+"::="+command)
+		}
+	}
+	return options
 }
 
 // setting is one value of apt's configuration. Its key is in lower case.
@@ -96,9 +119,9 @@ func (all settings) script(args []string) string {
 		hook("DPkg::Pre-Invoke", "", command)
 	}
 	if i := slices.Index(args, "--unpack"); i >= 0 {
-		for _, command := range all.list("DPkg::Pre-Install-Pkgs") {
+		for _, command := range all.list(hooksBeforeInstall) {
 			if all.takesFileList(command) {
-				hook("DPkg::Pre-Install-Pkgs", `printf '%s\n' `+transient.Quote(args[i+1:]...)+" | ", command)
+				hook(hooksBeforeInstall, `printf '%s\n' `+transient.Quote(args[i+1:]...)+" | ", command)
 			}
 		}
 	}

@@ -94,12 +94,12 @@ func (m manager) viewOptions(path string) []string {
 
 // change runs an apt-get command that installs or removes packages.
 func (m manager) change(ctx context.Context, args ...string) (string, error) {
-	if pkgmgr.ScriptPath(ctx) != "" {
-		all, err := m.dpkgSettings(ctx)
-		if err != nil {
-			return "", err
-		}
-		args = append(slices.Clip(args), "-o", pathSetting+"="+all.value(pathSetting))
+	all, err := m.dpkgSettings(ctx)
+	if err != nil {
+		return "", err
+	}
+	if args = slices.Concat(args, m.withoutPreconfiguring(all)); pkgmgr.ScriptPath(ctx) != "" {
+		args = append(args, "-o", pathSetting+"="+all.value(pathSetting))
 	}
 	link := m.Path(viewLink)
 	if m.view {
