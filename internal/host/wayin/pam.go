@@ -102,7 +102,7 @@ func (c Checker) readPAM(ctx context.Context, q signals.Query, r signals.Reading
 		service = "other" // as PAM does
 	}
 	modules := c.stackOf(service, s.Modules)
-	results, err := c.resultsOf(ctx, service, c.steps(s, modules), c.inputs(s, modules))
+	results, err := c.resultsOf(ctx, service, c.steps(s, modules), func() string { return c.inputs(s, modules) })
 	if err != nil {
 		slog.DebugContext(ctx, "PAM is not checked", "service", service, "err", err) // the error may have a user's name
 		return r.With(signals.Unknown, "the tests cannot run in a sandbox")

@@ -3,6 +3,7 @@ package wayin
 import (
 	"os"
 	"testing"
+	"time"
 
 	"github.com/afloat-project/afloat/internal/model/signals"
 )
@@ -36,5 +37,30 @@ func TestPAMIsTestedAgainOnlyAfterAChange(t *testing.T) {
 				t.Errorf("a failure was remembered: %q (%s)", got.State, got.Detail)
 			}
 		})
+	}
+}
+
+func TestModuleIsLoadedAgainOnlyAfterAChangeOfItsFiles(t *testing.T) {
+	const load, library = "load " + security + "pam_unix.so", "usr/lib/crypt/libcrypt.so.1"
+	for changed, want := range map[string]signals.State{
+		"usr/sbin/nginx":              signals.Works,
+		library:                       signals.Fails,
+		"usr/lib/crypt/libcrypt.so.2": signals.Fails,
+		"etc/ld.so.cache":             signals.Fails,
+		security + "pam_unix.so":      signals.Fails,
+	} {
+		h := newPAMHost(t)
+		h.install(library, "")
+		h.answers[load] = "0 \tlibcrypt.so.1 => /" + library + " (0x7f00)"
+		checker := h.checker()
+		checker.Passes = &Passes{}
+		before := working(t, checker, checker.findPAM(), "sudo")
+		h.answers[load] = "1 undefined symbol: crypt" // only a new run can show that
+		time.Sleep(20 * time.Millisecond)             // a file's times have the resolution of the kernel's tick
+		h.install("var/lib/dpkg/status", "")
+		h.install(changed, "other")
+		if got := checker.Read(t.Context(), signals.Query{}, before)[0]; got.State != want {
+			t.Errorf("%s: got %q (%s), want %q", changed, got.State, got.Detail, want)
+		}
 	}
 }

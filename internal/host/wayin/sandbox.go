@@ -34,6 +34,8 @@ type stepResult struct {
 	step
 	status int
 	output string
+	// libraries are the files that the loader has found for a module.
+	libraries []string
 }
 
 // runSteps runs some steps for a PAM service, without a network and where no write lasts. There is no result
@@ -48,24 +50,28 @@ func (c Checker) runSteps(ctx context.Context, service string, steps []step) (re
 		return nil, fmt.Errorf("run the tests of PAM: %w", err)
 	}
 	var output strings.Builder
+	var libraries []string
 	for line := range strings.Lines(text) {
 		number, ends := strings.CutPrefix(line, "afloat-step ")
 		status, err := strconv.Atoi(strings.TrimSpace(number))
 		if !ends || err != nil || len(results) == len(steps) {
 			if !isFoundLibrary(line) {
 				output.WriteString(line)
+			} else if words := strings.Fields(line); strings.HasPrefix(words[len(words)-2], "/") {
+				libraries = append(libraries, words[len(words)-2])
 			}
 			continue
 		}
-		results = append(results, stepResult{steps[len(results)], status, output.String()})
+		results = append(results, stepResult{steps[len(results)], status, output.String(), libraries})
 		output.Reset()
+		libraries = nil
 	}
 	return results, nil
 }
 
 // isFoundLibrary reports whether a line is the loader's "\tlibc.so.6 => /lib/libc.so.6 (0x7f...)". They are most of the output.
 func isFoundLibrary(line string) bool {
-	return strings.HasPrefix(line, "\t") && strings.Contains(line, " (0x") && strings.HasSuffix(line, ")\n")
+	return strings.HasPrefix(line, "\t") && strings.Contains(strings.TrimSpace(line), " (0x") && strings.HasSuffix(line, ")\n")
 }
 
 func (r stepResult) state() signals.State {
