@@ -21,8 +21,6 @@ import (
 type manager struct {
 	pkgmgr.Options
 	view bool // whether apt reads the copy of dpkg's database that hiding wrote
-	// listings are those of listingsOf, while the packages of one preparation are saved.
-	listings map[string]string
 }
 
 // New returns the Manager of a Debian or Ubuntu host. It touches nothing on the host.

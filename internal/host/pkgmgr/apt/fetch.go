@@ -42,11 +42,11 @@ func (p *preparation) fetch(ctx context.Context, t pkgmgr.Transaction) (pkgmgr.T
 			unsaved = append(unsaved, installed)
 		}
 	}
-	p.listings = p.listingsOf(ctx, unsaved)
+	listings := p.listingsOf(ctx, unsaved)
 	installed := p.host.index()
 	for i, c := range t.Changes {
 		if failed[c.Package] == nil && c.Old != "" {
-			t.Changes[i].OldFile, failed[c.Package] = p.save(ctx, p.host[idOf(c.Package)].Package)
+			t.Changes[i].OldFile, failed[c.Package] = p.save(ctx, p.host[idOf(c.Package)].Package, listings)
 		}
 		if failed[c.Package] == nil {
 			t.Changes[i].Overwrites, failed[c.Package] = p.saveOverwritten(ctx, c, installed, pkgs)
@@ -66,12 +66,13 @@ func (p *preparation) fetch(ctx context.Context, t pkgmgr.Transaction) (pkgmgr.T
 }
 
 // save returns the name of an installed version's file in the cache. It repacks the package if there is none.
-func (m manager) save(ctx context.Context, old packages.Package) (string, error) {
+// listings are any that listingsOf has returned.
+func (m manager) save(ctx context.Context, old packages.Package, listings map[string]string) (string, error) {
 	if m.Cache.Has(deb(old)) {
 		return deb(old), nil
 	}
 	name := pkgmgr.FileName(old, ".repacked.deb")
-	if err := m.Cache.Put(name, func(f *os.File) error { return m.repack(ctx, f, old) }); err != nil {
+	if err := m.Cache.Put(name, func(f *os.File) error { return m.repack(ctx, f, old, listings) }); err != nil {
 		return "", fmt.Errorf("cannot save %s %s for a revert: %w", idOf(old), old.Version, err)
 	}
 	return name, nil
@@ -97,7 +98,7 @@ func (p *preparation) saveOverwritten(ctx context.Context, c pkgmgr.Change, inst
 			return nil, err
 		}
 		if slices.ContainsFunc(shipped, func(path string) bool { return owned[path] }) {
-			file, err := p.save(ctx, q)
+			file, err := p.save(ctx, q, nil)
 			if err != nil {
 				return nil, err
 			}

@@ -84,8 +84,8 @@ func (m manager) listingsOf(ctx context.Context, pkgs []packages.Package) map[st
 	return listings
 }
 
-func (m manager) listingOf(ctx context.Context, p packages.Package) (string, error) {
-	if listing, known := m.listings[qualified(p)]; known {
+func (m manager) listingOf(ctx context.Context, p packages.Package, listings map[string]string) (string, error) {
+	if listing, known := listings[qualified(p)]; known {
 		return listing, nil
 	}
 	return m.Ask(ctx, "dpkg-query", "--listfiles", qualified(p))
@@ -96,9 +96,9 @@ func (m manager) listingOf(ctx context.Context, p packages.Package) (string, err
 // dpkg-repack is rarely installed, and it packs edited configuration files as if the package had shipped
 // them, so the update after a revert would overwrite them. repack leaves them out. dpkg then keeps both
 // the file and the checksum that marks it as edited.
-func (m manager) repack(ctx context.Context, out *os.File, p packages.Package) error {
+func (m manager) repack(ctx context.Context, out *os.File, p packages.Package, listings map[string]string) error {
 	status, errStatus := m.statusOf(ctx, p)
-	listing, errList := m.listingOf(ctx, p)
+	listing, errList := m.listingOf(ctx, p, listings)
 	control, errControl := m.controlFiles(p)
 	if err := errors.Join(errStatus, errList, errControl); err != nil {
 		return err
