@@ -53,7 +53,7 @@ var programs = []program{
 	{name: "nft", optional: true, listed: "--stateless --terse"},
 	{name: "networkctl", optional: true, listed: "--json --no-pager list", advisory: true},
 
-	{name: "apt-get", on: "deb", parsed: []string{"install --allow-downgrades --ignore-hold --mark-auto --no-remove --simulate --with-source=/dev/null --yes", "upgrade --with-new-pkgs"}},
+	{name: "apt-get", on: "deb", parsed: []string{"install --allow-downgrades --config-file=/dev/null --ignore-hold --mark-auto --no-remove --simulate --with-source=/dev/null --yes", "upgrade --with-new-pkgs"}},
 	{name: "apt-config", on: "deb", parsed: []string{"dump --format=x --no-empty"}},
 	{name: "apt-cache", on: "deb"}, {name: "apt-mark", on: "deb"},
 	{name: "dpkg", on: "deb", parsed: []string{"--abort-after=1 --auto-deconfigure --force-confold --force-depends --verify-format=rpm"},

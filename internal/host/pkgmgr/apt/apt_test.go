@@ -266,7 +266,7 @@ func TestInstallAndUndo(t *testing.T) {
 	h.must(os.RemoveAll(h.archive))
 	h.ran = nil
 	h.must(h.Install(t.Context(), tx))
-	h.equal(strings.Join(h.ran, " "), "dpkg-query apt-get dpkg-query")
+	h.equal(strings.Join(h.ran, " "), "dpkg-query apt-config apt-get dpkg-query")
 	h.must(h.Install(t.Context(), tx))
 	h.expect("app=2 lib++=2 lib++:i386=2 new=1:2 sibling=1")
 	h.equal(h.read("etc/edited")+h.read("etc/plain"), "mine2")
