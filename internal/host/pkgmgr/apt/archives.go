@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"net/url"
-	"os"
 	"path/filepath"
 	"strings"
 
@@ -36,8 +35,8 @@ func (m manager) indexTargets(ctx context.Context) (string, error) {
 		return string(kept), nil
 	}
 	out, err := m.apt(ctx, "apt-get", "indextargets", "Created-By: Packages")
-	if err == nil && os.WriteFile(file, []byte(out), 0o600) != nil {
-		_ = os.Remove(file) // a part must not pass for the whole
+	if err == nil && safefile.WriteFile(file, []byte(out), 0o600) != nil {
+		_ = safefile.Remove(file) // a part must not pass for the whole
 	}
 	return out, err
 }
