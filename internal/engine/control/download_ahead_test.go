@@ -12,7 +12,7 @@ func TestHostsDownloadWhileTheCanaryUpdates(t *testing.T) {
 	id := l.begin("name: p\ntarget: {packages: all}\nunavailable: 5\nwaves: [{size: 100%, soak: 0s}]")
 	l.tick(0)
 	var u index.Upcoming
-	for _, want := range []int{2, 4, 6, 8, 10, 10} {
+	for _, want := range []int{4, 8, 12, 16, 16} {
 		l.now = l.now.Add(time.Second)
 		u.Refresh(l.v.At(l.s, l.now))
 		if taken := l.s.Rollout(id).Taken(0); taken != 1 || len(u.Sets) != want {
