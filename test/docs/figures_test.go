@@ -11,7 +11,7 @@ import (
 var figureSources = map[string]string{
 	"Seconds down for 99 real updates without a drain, summed over 21 services": "\n| afloat | ",
 	"Shipped regressions that it would undo or name":                            "afloat would undo or name ",
-	"A package rollout on 20 containers":                                        "| afloat | 38.4 s (",
+	"A package rollout on 20 containers":                                        "| afloat | 22.8 s (",
 	"Building a one-file live patch":                                            "| Uncached build of one or ten files, without the boot test | ",
 	"Applying a live patch on a host":                                           "| Applying, without health checks | ",
 	"Hosts on a server with 2 cores and 4 GB":                                   "\nPlan for ",
