@@ -81,14 +81,27 @@ func (h *Host) Script(ctx context.Context, script string) (string, error) {
 // connection itself would wait for ever for an answer.
 func (h *Host) watchBoot(ctx context.Context, end context.CancelCauseFunc) {
 	start := time.Now()
+	var boot commandBoot
 	for range wait.Ticks(ctx, 2*time.Second) {
 		s, err := h.Status(ctx)
-		age := time.Duration(s.Uptime * float64(time.Second))
 		switch {
 		case errors.Is(err, ErrOff):
 			end(ErrOff)
-		case err == nil && age < time.Since(start)-time.Second: // this boot is younger than the command
+		case err == nil && boot.ended(s, time.Since(start)):
 			end(ErrRebooted)
 		}
 	}
+}
+
+// commandBoot is the boot in which a command runs. It is known by its ID once it has been seen to be older than the command,
+// because the clock of a guest that counts instructions falls behind.
+type commandBoot struct{ id string }
+
+// ended reports whether a status is that of a later boot.
+func (b *commandBoot) ended(s guestwire.Status, commandAge time.Duration) bool {
+	if older := s.Uptime >= (commandAge - time.Second).Seconds(); older {
+		b.id = s.BootID
+		return false
+	}
+	return b.id == "" || b.id != s.BootID
 }
