@@ -5,9 +5,12 @@ import (
 	"encoding/json"
 	"fmt"
 	"net/netip"
+	"path/filepath"
 	"strings"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/afloat-project/afloat/internal/base/safefile"
 )
 
 // networkdState is the part of "networkctl --json" that says what networkd has not configured itself.
@@ -33,7 +36,20 @@ func (e networkdEntry) foreign() bool {
 
 const unknownToNetworkd = "any routing rule, route or address that another program has added"
 
+// getsNoReplies reports whether SELinux drops networkd's replies to this process, so that networkctl would wait until its
+// time limit. Debian's policy runs the agent as initrc_t, and does not let networkd answer that domain.
+func (h Host) getsNoReplies() bool {
+	has := func(file, text string) bool {
+		content, _ := safefile.Bytes(filepath.Join(h.Root, file), 4096) // both are missing without SELinux
+		return strings.Contains(string(content), text)
+	}
+	return has("sys/fs/selinux/enforce", "1") && has("proc/self/attr/current", ":initrc_t:")
+}
+
 func (h Host) foreignToNetworkd(ctx context.Context) []string {
+	if h.getsNoReplies() {
+		return []string{unknownToNetworkd}
+	}
 	out, err := h.Ask(ctx, "networkctl", "--json=short", "--no-pager", "list")
 	if err != nil {
 		return []string{unknownToNetworkd}

@@ -7,6 +7,10 @@ cd /
 # Go on only where nothing can be changed. systemd ignores ProtectSystem where it cannot apply it.
 [ ! -w /etc ]
 [ ! -w /usr ]
+# Debian's SELinux policy runs this as initrc_t, and confines mount. That would fail, and log denials.
+if [ -e /sys/fs/selinux/enforce ] && grep -qx 1 /sys/fs/selinux/enforce && grep -qa :initrc_t: /proc/$$/attr/current; then
+	exit 1
+fi
 # These hold pam_faillock's counts, the logs, the mail queue, the sockets of sssd, nslcd and winbind, and users' files.
 mount -n -t tmpfs -o mode=755 afloat /run
 covered='/var /tmp /home /root /dev/shm'
