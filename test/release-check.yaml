@@ -71,6 +71,7 @@ steps:
     covers: ["Secure Boot, Debian 12 / live patches", "Secure Boot, Debian 12 / package updates", boot]
   - name: selinux
     minutes: 13
+    cpu: 70
     needs: [system, packages, kit]
     tests: {test/full: [TestSelinux]}
     covers: ["SELinux enforcing, Debian 12's policy / live patches", "SELinux enforcing, Debian 12's policy / package updates"]
@@ -127,7 +128,7 @@ steps:
     covers: [the self-test, package updates, "Debian 11, x86-64 / package updates"]
   - name: selection
     minutes: 3
-    cpu: 60
+    cpu: 40
     needs: [system, packages]
     tests: {test/full: [TestPackagesSelection, TestPackagesPromotion, TestPackagesRefresh]}
     covers: ["selecting updates by severity, advisory or CVE", promotion from staging, refreshing package lists on request]
@@ -156,8 +157,8 @@ steps:
     tests: {test/full: [TestClassicCache]}
     covers: [warm]
   - name: database-pair
-    minutes: 4
-    cpu: 60
+    minutes: 6
+    cpu: 50
     needs: [system, packages]
     tests: {test/full: [TestStackPair]}
     covers: [order for pairs, draining]
@@ -168,12 +169,14 @@ steps:
     env: AFLOAT_NOISE_FROM=0 AFLOAT_NOISE=4
     tests: {test/full: [TestNoisePlans, TestNoiseRandom]}
   - name: regressions # two checks, a hint, a client that provokes errors, and three harmless runs
-    minutes: 12
+    minutes: 15
+    cpu: 70
     needs: [system, packages]
     env: AFLOAT_HARMLESS=3 PARALLEL=6
     tests: {test/full: [TestRegressionsFrame, TestRegressionsShipped/django-gzip-static, TestRegressionsShipped/unzip-empty-files, TestRegressionsOutsiders/client-provokes, TestRegressionsHarmless]}
   - name: first-week
-    minutes: 13
+    minutes: 15
+    cpu: 50
     needs: [system, packages]
     tests: {test/full: [TestFirstWeek]}
   - name: stock
@@ -186,8 +189,8 @@ steps:
     needs: [system, packages]
     tests: {test/full: [TestWayBackOldVersionFails, TestWayBackMariaDBAcrossSeries]}
   - name: one-port # Squid and nginx
-    minutes: 1
-    cpu: 60
+    minutes: 2
+    cpu: 30
     lock: port-443
     needs: [system, packages]
     tests: {test/full: [TestOneportSquid, TestOneportNginx]}
@@ -217,7 +220,7 @@ steps:
     covers: [package updates]
   - name: drain # HAProxy and etcd
     minutes: 1
-    cpu: 60
+    cpu: 30
     needs: [system]
     tests: {internal/host/drain: [TestNoRequestFails, TestEtcdExample]}
     covers: [draining]
@@ -253,7 +256,7 @@ steps:
     covers: [scanners]
   - name: shards # on a NATS cluster
     minutes: 3
-    cpu: 60
+    cpu: 30
     env: AFLOAT_SHARDS=20
     tests: {test/attack: [TestShards/packages, TestShards/control]}
     covers: [package updates across shards, storage]
@@ -261,7 +264,8 @@ steps:
   # Whole suites. With --old-file, make does not repeat the set-up.
 
   - name: compat
-    minutes: 14
+    minutes: 25
+    cpu: 80
     needs: [system, packages, kit]
     run: GOFLAGS="$GOFLAGS -test.v -vet=off" make --old-file={setup,kits,packages} compat
     tests: {test/compat: [all], test/full: [TestReleasedAgentUpdatesPackages]}
@@ -302,7 +306,7 @@ steps:
     run: make --old-file={setup,packages} bench-packages bench-downtime ROUNDS=1 PART=steps
     prints: bench downtime_down_to_limit
   - name: bench-kernel
-    minutes: 15
+    minutes: 25
     needs: [system, packages, kit]
     run: |
       make --old-file={setup,build} bench-build FLAGS="-part sizes,builds,guest,calls -rounds 1 -applies 1 -idle 0"
