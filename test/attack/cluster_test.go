@@ -33,16 +33,7 @@ func TestCluster(t *testing.T) {
 		hosts = 20
 	}
 	c := newCluster(t)
-	agents := c.a.members(hosts)
-	bySocket, closedPort := agents[:hosts/10], porttest.Addr(t)
-	for _, a := range bySocket {
-		a.useWebSocket(t, closedPort)
-	}
-	c.a.crowd(agents, 0)
-	c.a.back(hosts, nil)
-	polltest.Until(t, "a tenth of the hosts to use the WebSocket", func() bool {
-		return !slices.ContainsFunc(bySocket, func(a *Agent) bool { return !strings.HasPrefix(a.contact().Route, "https:") })
-	})
+	agents := c.mixedFleet(hosts)
 	c.a.Bundle("fix", agenttest.Module{})
 	pace := ""
 	if full { // so that hosts are under way at every fault
@@ -127,6 +118,29 @@ func (c *cluster) add(more ...string) *World {
 	}, append(more, "--nats", strings.Join(urls, ","))...)
 	c.lines[w] = lines
 	return w
+}
+
+// mixedFleet runs agents, of which a tenth connect by WebSocket. Those start last, when the others are spread evenly.
+// A crowded server would send some of them away, and they would return by the NATS ports that they have learned.
+func (c *cluster) mixedFleet(hosts int) []*Agent {
+	agents := c.a.members(hosts)
+	bySocket, byPort := agents[:hosts/10], agents[hosts/10:]
+	for i, a := range byPort {
+		a.useServer(c.t, i)
+	}
+	c.a.crowd(byPort, 0)
+	c.a.back(len(byPort), nil)
+	closedPort := porttest.Addr(c.t)
+	for _, a := range bySocket {
+		a.useWebSocket(c.t, closedPort)
+	}
+	c.a.crowd(bySocket, 0)
+	c.a.back(hosts, nil)
+	usesPort := func(a *Agent) bool { return !strings.HasPrefix(a.contact().Route, "https:") }
+	if !polltest.Within(2*time.Minute, time.Second, func() bool { return !slices.ContainsFunc(bySocket, usesPort) }) {
+		c.t.Fatalf("not all of %d hosts use the WebSocket:\n%s", len(bySocket), connectionStates(bySocket))
+	}
+	return agents
 }
 
 // cut takes a server away from the cluster, or brings it back.

@@ -33,6 +33,14 @@ func (a *Agent) useWebSocket(t *testing.T, closedPort string) {
 	check(t, errors.Join(id.Store(a.Folder.State), os.Remove(filepath.Join(a.Folder.State, "contact.json"))))
 }
 
+// useServer makes an agent connect first to the nth of the servers that it knows, counted in a circle.
+func (a *Agent) useServer(t *testing.T, n int) {
+	id, err := client.LoadIdentity(a.Folder.State)
+	check(t, err)
+	id.NATS = []string{slices.Sorted(slices.Values(id.NATS))[n%len(id.NATS)]}
+	check(t, id.Store(a.Folder.State))
+}
+
 // offlineAfter is when the server counts a host as offline.
 const offlineAfter = 2 * time.Minute
 
