@@ -1,10 +1,9 @@
 # The steps of make release-check. tools/suites runs them, and its tests compare this table with the support matrix.
 #
-# minutes     estimated duration beside another step on two cores; the longest step starts first
+# minutes     estimated duration beside other steps on two cores; the longest step starts first
 # limit       time limit, such as 90m; the default is 15 minutes more than three times the estimate
 # alone       the step needs a quiet machine, or keeps both cores busy
-# cpu         share of the processor in percent of one core (default: 100); running steps add up to at most 260
-# background  the step has the lowest priority, and claims no share: it uses the time that others leave
+# cpu         share of the processor in percent of one core (default: 100); running steps add up to at most 300
 # lock        steps with the same lock do not overlap
 # needs       set-up steps, which run first, once, and in the order of this file
 # outputs     files of a set-up step; a resumed run does not repeat the step while they are unchanged
@@ -317,9 +316,6 @@ steps:
 
   - name: year
     minutes: 5
-    background: true
-    lock: samples
-    limit: 2h
     needs: [packages]
     env: GOMAXPROCS=1 GOGC=400 PATH="$PWD/bin:$PATH"
     run: |
@@ -328,15 +324,9 @@ steps:
     prints: "year: 2 fleets"
   - name: soak
     minutes: 2
-    background: true
-    lock: samples
-    limit: 2h
     env: GOMAXPROCS=1 GOGC=400 AFLOAT_SOAK=5000 AFLOAT_SOAK_FROM=2001
     tests: {internal/sim: [TestSoak]}
   - name: consistency
     minutes: 5
-    background: true
-    lock: samples
-    limit: 2h
     env: GOMAXPROCS=1 GOGC=400 AFLOAT_CONSISTENCY=5
     tests: {tools/scenario: [TestConsistency, TestConsistencyOfForecasts]}

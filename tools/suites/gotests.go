@@ -79,14 +79,8 @@ func compileScript(steps []step) (script string) {
 	return script
 }
 
-// lowPriority also lowers the step's session, because with autogroups a nice value only counts within one.
-const lowPriority = "renice --priority 19 $$ >/dev/null\necho 15 2>/dev/null >/proc/self/autogroup || true\n"
-
 // script returns the step's shell commands.
 func (s step) script() (script string) {
-	if s.Background {
-		script = lowPriority
-	}
 	if s.Env != "" {
 		script += "export " + s.Env + "\n"
 	}

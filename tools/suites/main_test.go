@@ -142,14 +142,6 @@ steps:
 	c.expect("suites -table t.yaml", "", false, "FAIL edits .*checkout changed", "1 not run")
 }
 
-func TestBackgroundStepHasLowPriority(t *testing.T) {
-	c := newCheckout(t, map[string]string{"t.yaml": `
-steps:
-- {name: patient, run: 'echo "nice $(nice)"', prints: nice 19, background: true}
-`})
-	c.expect("suites -table t.yaml", "", true, "ok +patient")
-}
-
 func TestTwoStepsRunAtOnce(t *testing.T) {
 	c := newCheckout(t, map[string]string{"t.yaml": `
 steps:

@@ -6,8 +6,8 @@ import (
 )
 
 // capacity is the processor time that running steps may claim, in percent of one core. It is more than
-// two cores have, because every step waits at times: a step that mostly waits fits beside two others.
-const capacity = 260
+// two cores have, because every step waits at times: three steps keep both cores busy.
+const capacity = 300
 
 // queue decides which step starts next.
 type queue struct{ waiting, running []step }
@@ -29,9 +29,6 @@ func newQueue(steps []step) *queue {
 
 // width returns the part of the capacity that the step claims.
 func (s step) width() uint {
-	if s.Background {
-		return 0
-	}
 	return min(cmp.Or(s.CPU, 100), capacity)
 }
 

@@ -7,11 +7,11 @@ import (
 
 func TestQueueOrder(t *testing.T) {
 	q := newQueue([]step{
-		{Name: "short", Minutes: 1}, {Name: "middle", Minutes: 5}, {Name: "quiet", Minutes: 2, Alone: true},
+		{Name: "short", Minutes: 1}, {Name: "brief", Minutes: 3}, {Name: "middle", Minutes: 5}, {Name: "quiet", Minutes: 2, Alone: true},
 		{Name: "same-port", Minutes: 8, Lock: "443"}, {Name: "long", Minutes: 9, Lock: "443"},
 	})
 	for _, c := range []struct{ ended, start string }{
-		{"", "quiet"}, {"quiet", "long middle"}, {"middle", "short"}, {"short", ""}, {"long", "same-port"}, {"same-port", ""},
+		{"", "quiet"}, {"quiet", "long middle brief"}, {"middle", "short"}, {"short", ""}, {"long", "same-port"}, {"same-port", ""},
 	} {
 		q.finish(c.ended)
 		if got := strings.Join(names(q.take()), " "); got != c.start {
@@ -22,12 +22,11 @@ func TestQueueOrder(t *testing.T) {
 
 func TestQueueFillsIdleTime(t *testing.T) {
 	q := newQueue([]step{
-		{Name: "guests", Minutes: 9, CPU: 150}, {Name: "a", Minutes: 8}, {Name: "waits", Minutes: 7, CPU: 60},
-		{Name: "b", Minutes: 6}, {Name: "c", Minutes: 5}, {Name: "sleeps", Minutes: 1, CPU: 60}, {Name: "quiet", Minutes: 20, Alone: true},
-		{Name: "patient", Minutes: 2, Background: true},
+		{Name: "guests", Minutes: 9, CPU: 170}, {Name: "a", Minutes: 8, CPU: 120}, {Name: "waits", Minutes: 7, CPU: 60},
+		{Name: "b", Minutes: 6, CPU: 120}, {Name: "c", Minutes: 5, CPU: 120}, {Name: "sleeps", Minutes: 1, CPU: 60}, {Name: "quiet", Minutes: 20, Alone: true},
 	})
 	for _, c := range []struct{ ended, start string }{
-		{"", "quiet"}, {"quiet", "guests a patient"}, {"guests", "waits b"}, {"waits", "sleeps"}, {"a", "c"}, {"b", ""}, {"c", ""}, {"sleeps", ""},
+		{"", "quiet"}, {"quiet", "guests a"}, {"guests", "waits b"}, {"waits", "sleeps"}, {"a", "c"}, {"b", ""}, {"c", ""}, {"sleeps", ""},
 	} {
 		q.finish(c.ended)
 		if got := strings.Join(names(q.take()), " "); got != c.start {

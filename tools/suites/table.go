@@ -21,20 +21,19 @@ type table struct {
 }
 
 type step struct {
-	Name       string
-	Minutes    int
-	Limit      time.Duration
-	Alone      bool
-	CPU        uint // percent of one core; 0 means 100
-	Background bool
-	Lock       string
-	Needs      []string
-	Env        string
-	Tests      testSet
-	Run        string
-	Prints     string
-	Covers     []string
-	Outputs    []string
+	Name    string
+	Minutes int
+	Limit   time.Duration
+	Alone   bool
+	CPU     uint // percent of one core; 0 means 100
+	Lock    string
+	Needs   []string
+	Env     string
+	Tests   testSet
+	Run     string
+	Prints  string
+	Covers  []string
+	Outputs []string
 
 	maySkip bool // suites have cases that do not apply everywhere
 }
