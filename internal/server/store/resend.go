@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"sync"
 	"time"
 
@@ -50,7 +51,7 @@ func resend[T any](ctx context.Context, final func(error) bool, request func(con
 func resendRead[T any](ctx context.Context, read func(context.Context) (T, error)) (T, error) {
 	value, _, err := resend(ctx, func(err error) bool {
 		return errors.Is(err, jetstream.ErrKeyNotFound) || errors.Is(err, jetstream.ErrMsgNotFound) ||
-			errors.Is(err, jetstream.ErrStreamNotFound)
+			errors.Is(err, jetstream.ErrObjectNotFound) || errors.Is(err, jetstream.ErrStreamNotFound)
 	}, read)
 	return value, err
 }
@@ -85,7 +86,39 @@ func (c resentLookups) KeyValue(ctx context.Context, name string) (jetstream.Key
 
 // ObjectStore implements jetstream.JetStream.
 func (c resentLookups) ObjectStore(ctx context.Context, name string) (jetstream.ObjectStore, error) {
-	return resendRead(ctx, func(ctx context.Context) (jetstream.ObjectStore, error) { return c.JetStream.ObjectStore(ctx, name) })
+	objects, err := resendRead(ctx, func(ctx context.Context) (jetstream.ObjectStore, error) { return c.JetStream.ObjectStore(ctx, name) })
+	return resentObjects{objects}, err
+}
+
+// resentObjects is an object store on a cluster whose unanswered reads are repeated.
+type resentObjects struct{ jetstream.ObjectStore }
+
+// GetInfo implements jetstream.ObjectStore.
+func (o resentObjects) GetInfo(ctx context.Context, name string, opts ...jetstream.GetObjectInfoOpt) (*jetstream.ObjectInfo, error) {
+	return resendRead(ctx, func(ctx context.Context) (*jetstream.ObjectInfo, error) {
+		return o.ObjectStore.GetInfo(ctx, name, opts...)
+	})
+}
+
+// GetBytes implements jetstream.ObjectStore. Only the start of the transfer is repeated, so that a large
+// object crosses a slow link once.
+func (o resentObjects) GetBytes(ctx context.Context, name string, opts ...jetstream.GetObjectOpt) ([]byte, error) {
+	transfer, cancel := context.WithCancel(ctx)
+	defer cancel()
+	object, err := resendRead(ctx, func(request context.Context) (jetstream.ObjectResult, error) {
+		// The end of the requests cancels those that still wait, but not a transfer that has begun.
+		attempt, abandon := context.WithCancel(transfer)
+		defer context.AfterFunc(request, abandon)()
+		object, err := o.Get(attempt, name, opts...)
+		if err == nil { // several copies may succeed, and only one is read
+			context.AfterFunc(transfer, func() { _ = object.Close() })
+		}
+		return object, err
+	})
+	if err != nil {
+		return nil, err
+	}
+	return io.ReadAll(object)
 }
 
 // resentBucket is a bucket on a cluster whose unanswered requests are repeated.
@@ -121,6 +154,12 @@ func (s resentStream) Info(ctx context.Context, opts ...jetstream.StreamInfoOpt)
 		}
 		return info, err
 	})
+}
+
+// CreateOrUpdateConsumer implements jetstream.Stream. The consumer must have no name, and must expire when
+// it is unused, because each copy of the request may create one.
+func (s resentStream) CreateOrUpdateConsumer(ctx context.Context, c jetstream.ConsumerConfig) (jetstream.Consumer, error) {
+	return resendRead(ctx, func(ctx context.Context) (jetstream.Consumer, error) { return s.Stream.CreateOrUpdateConsumer(ctx, c) })
 }
 
 // GetMsg implements jetstream.Stream.

@@ -1,8 +1,10 @@
 package store
 
 import (
+	"bytes"
 	"context"
 	"errors"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -127,5 +129,96 @@ func TestRepeatedWritesAreStoredOnce(t *testing.T) {
 	err = update(soon(), resentBucket{&lossyBucket{KeyValue: s.jobs}}, "count", func(n int) (int, error) { return n + 1, nil })
 	if n, _, readErr := get[int](t.Context(), s.jobs, "count"); err != nil || readErr != nil || n != 1 {
 		t.Errorf("the count is %d after one increment: %v, %v", n, err, readErr)
+	}
+}
+
+// electing is a cluster that drops the first request of each kind, as it does while a stream elects a leader.
+type electing struct {
+	jetstream.JetStream
+	seen *sync.Map
+}
+
+// drop waits for the end of ctx if this is the first request of its kind.
+func (e electing) drop(ctx context.Context, kind string) error {
+	if _, repeated := e.seen.LoadOrStore(kind, true); !repeated {
+		<-ctx.Done()
+	}
+	return ctx.Err()
+}
+
+func (e electing) ObjectStore(ctx context.Context, name string) (jetstream.ObjectStore, error) {
+	objects, err := e.JetStream.ObjectStore(ctx, name)
+	return electingObjects{objects, e}, err
+}
+
+type electingObjects struct {
+	jetstream.ObjectStore
+	cluster electing
+}
+
+func (o electingObjects) GetInfo(ctx context.Context, name string, opts ...jetstream.GetObjectInfoOpt) (*jetstream.ObjectInfo, error) {
+	if err := o.cluster.drop(ctx, "info"); err != nil {
+		return nil, err
+	}
+	return o.ObjectStore.GetInfo(ctx, name, opts...)
+}
+
+func (o electingObjects) Get(ctx context.Context, name string, opts ...jetstream.GetObjectOpt) (jetstream.ObjectResult, error) {
+	if err := o.cluster.drop(ctx, "transfer"); err != nil {
+		return nil, err
+	}
+	return o.ObjectStore.Get(ctx, name, opts...)
+}
+
+func (o electingObjects) GetBytes(ctx context.Context, name string, opts ...jetstream.GetObjectOpt) ([]byte, error) {
+	if err := o.cluster.drop(ctx, "transfer"); err != nil {
+		return nil, err
+	}
+	return o.ObjectStore.GetBytes(ctx, name, opts...)
+}
+
+type electingLog struct {
+	jetstream.Stream
+	cluster electing
+}
+
+func (s electingLog) CreateOrUpdateConsumer(ctx context.Context, c jetstream.ConsumerConfig) (jetstream.Consumer, error) {
+	if err := s.cluster.drop(ctx, "consumer"); err != nil {
+		return nil, err
+	}
+	return s.Stream.CreateOrUpdateConsumer(ctx, c)
+}
+
+// TestStateLoadsDuringAnElection drops the requests with which a new leader reads its state. While it waits
+// for an answer it holds the lease, so no server leads.
+func TestStateLoadsDuringAnElection(t *testing.T) {
+	t.Parallel()
+	s, err := Open(t.Context(), newRig(t, t.TempDir()).store.js.Conn(), Options{Shared: true, Replicas: 1})
+	if err != nil {
+		t.Fatal(err)
+	}
+	large := bytes.Repeat([]byte("several chunks "), 50_000)
+	_, err = s.Events.Append(t.Context(), 0, []byte("event"))
+	if err := errors.Join(err, s.SaveSnapshot(t.Context(), Snapshot{Seq: 1, Data: large}, 0)); err != nil {
+		t.Fatal(err)
+	}
+	cluster := electing{s.js, new(sync.Map)}
+	s.Events.stream = resentStream{electingLog{s.Events.stream, cluster}}
+	if s.snapshots, err = (resentLookups{cluster}).ObjectStore(t.Context(), "AFLOAT_SNAPSHOTS"); err != nil {
+		t.Fatal(err)
+	}
+
+	if snap, err := s.LoadSnapshot(t.Context(), 2); err != nil || !bytes.Equal(snap.Data, large) {
+		t.Errorf("loaded %d of %d bytes of the snapshot: %v", len(snap.Data), len(large), err)
+	}
+	if _, err := s.snapshots.GetBytes(t.Context(), "missing"); !errors.Is(err, jetstream.ErrObjectNotFound) {
+		t.Errorf("a missing object gives %v, want %v", err, jetstream.ErrObjectNotFound)
+	}
+	ctx, cancel := context.WithTimeout(t.Context(), opLimit)
+	defer cancel()
+	replayed := ""
+	err = s.Events.Replay(ctx, 0, func(_ uint64, data []byte) error { replayed += string(data); return nil })
+	if err != nil || replayed != "event" {
+		t.Errorf("replayed %q: %v", replayed, err)
 	}
 }
