@@ -296,28 +296,29 @@ type publisher interface {
 func (b *EmergencyStop) wake(ctx context.Context, hosts publisher) (h api.StopResult) {
 	ctx, cancel := context.WithTimeout(ctx, HaltWithin)
 	defer cancel()
-	all := b.behind()
-	for left := all; len(left) > 0 && ctx.Err() == nil; left = b.behind() {
+	for left := b.behind(); len(left) > 0 && ctx.Err() == nil; left = b.behind() {
 		nudgeSlowly(ctx, hosts, left)
 		for n := 0; n < wakeSteps/4 && len(b.behind()) > 0 && task.Sleep(ctx, WakeOver/wakeSteps); n++ {
 		}
 	}
-	silent := b.behind()
-	return api.StopResult{Told: len(all) - len(silent), Of: len(all), Silent: b.names(silent)}
+	return b.result()
 }
 
 // maxSilent is how many hosts that a stop did not reach are named.
 const maxSilent = 10
 
-// names are the first names of these hosts.
-func (b *EmergencyStop) names(ids []fleet.HostID) (names []string) {
+// result counts all hosts that have asked since the last stop or resume, also those that needed no nudge.
+func (b *EmergencyStop) result() api.StopResult {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	for _, id := range ids {
-		names = append(names, b.told[id].name)
+	var silent []string
+	for id, host := range b.told {
+		if !b.asked[id] {
+			silent = append(silent, host.name)
+		}
 	}
-	slices.Sort(names)
-	return names[:min(len(names), maxSilent)]
+	slices.Sort(silent)
+	return api.StopResult{Told: len(b.told) - len(silent), Of: len(b.told), Silent: silent[:min(len(silent), maxSilent)]}
 }
 
 // nudgeSlowly wakes hosts over WakeOver, a few at once.

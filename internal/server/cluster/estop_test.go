@@ -73,3 +73,20 @@ func TestWakeTenThousand(t *testing.T) {
 		}
 	})
 }
+
+// Requests for orders that wait for a hung event loop are answered as soon as the stop is set, before any host is woken.
+func TestStopCountsHostsThatWereAlreadyAsking(t *testing.T) {
+	dir, err := os.OpenRoot(t.TempDir())
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer dir.Close()
+	b := Open(dir)
+	b.Note("web-1", wire.Desired{Host: "early"})
+	b.Note("web-2", wire.Desired{Host: "woken"})
+	b.Set(&plan.Stop{By: "root"}, nil, audit.Actor{}, "drill")
+	b.Halted("early")
+	if h := b.wake(t.Context(), publishFunc(func(string) { b.Halted("woken") })); h.Told != 2 || h.Of != 2 {
+		t.Errorf("%d of %d hosts were notified, want 2 of 2", h.Told, h.Of)
+	}
+}
