@@ -101,7 +101,7 @@ func (o resentObjects) GetInfo(ctx context.Context, name string, opts ...jetstre
 }
 
 // GetBytes implements jetstream.ObjectStore. Only the start of the transfer is repeated, so that a large
-// object crosses a slow link once.
+// object on a slow link is read once, however long that takes.
 func (o resentObjects) GetBytes(ctx context.Context, name string, opts ...jetstream.GetObjectOpt) ([]byte, error) {
 	transfer, cancel := context.WithCancel(ctx)
 	defer cancel()

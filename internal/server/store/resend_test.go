@@ -211,11 +211,11 @@ func TestStateLoadsDuringAnElection(t *testing.T) {
 	if snap, err := s.LoadSnapshot(t.Context(), 2); err != nil || !bytes.Equal(snap.Data, large) {
 		t.Errorf("loaded %d of %d bytes of the snapshot: %v", len(snap.Data), len(large), err)
 	}
-	if _, err := s.snapshots.GetBytes(t.Context(), "missing"); !errors.Is(err, jetstream.ErrObjectNotFound) {
+	ctx, cancel := context.WithTimeout(t.Context(), snapshotLimit)
+	defer cancel()
+	if _, err := s.snapshots.GetBytes(ctx, "missing"); !errors.Is(err, jetstream.ErrObjectNotFound) {
 		t.Errorf("a missing object gives %v, want %v", err, jetstream.ErrObjectNotFound)
 	}
-	ctx, cancel := context.WithTimeout(t.Context(), opLimit)
-	defer cancel()
 	replayed := ""
 	err = s.Events.Replay(ctx, 0, func(_ uint64, data []byte) error { replayed += string(data); return nil })
 	if err != nil || replayed != "event" {
