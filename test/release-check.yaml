@@ -107,7 +107,7 @@ steps:
     covers: [soft reboots]
   - name: unattended
     minutes: 12
-    alone: true
+    cpu: 200
     needs: [system, packages, kit]
     tests: {test/full: [TestUnattended]}
     covers: [unattended patching, "Debian 12, x86-64 / live patches"]

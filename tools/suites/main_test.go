@@ -102,7 +102,7 @@ steps:
 - {name: flaky, run: 'ran flaky; test -e out/fixed', prints: flaky, needs: [build]}
 `})
 	const check = "suites -table t.yaml"
-	c.expect(check, "build steady flaky", false, "failed: flaky;")
+	c.expect(check, "build flaky steady", false, "failed: flaky;")
 	c.expect(check, "flaky", false)
 	c.expect("touch out/fixed; echo other >out/program; "+check, "build flaky", true, "everything passed")
 	c.expect(check+" && cat out/t/*/times.txt", "", true, `FAIL flaky .*\n.*\nok +flaky +\d+s elapsed +\d+s CPU`)
@@ -137,7 +137,7 @@ func TestChangedSourceEndsTheRun(t *testing.T) {
 	c := newCheckout(t, map[string]string{"t.yaml": `
 steps:
 - {name: edits, run: echo x | tee new.go, prints: x, alone: true}
-- {name: later, run: echo x | tee out/ran, prints: x}
+- {name: later, run: echo x | tee out/ran, prints: x, alone: true}
 `})
 	c.expect("suites -table t.yaml", "", false, "FAIL edits .*checkout changed", "1 not run")
 }

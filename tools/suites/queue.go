@@ -12,17 +12,17 @@ const capacity = 300
 // queue decides which step starts next.
 type queue struct{ waiting, running []step }
 
-// newQueue puts the steps that run alone first, so that no core waits while the others finish.
-// Within each group the longest goes first, so that no long step runs by itself at the end.
+// newQueue puts the steps that run alone last: by then the others have built their images, which takes one core.
+// Within each group the longest goes first, so that no long step runs by itself at the group's end.
 func newQueue(steps []step) *queue {
 	return &queue{waiting: slices.SortedStableFunc(slices.Values(steps), func(a, b step) int {
 		switch {
 		case a.Alone == b.Alone:
 			return cmp.Compare(b.Minutes, a.Minutes)
 		case a.Alone:
-			return -1
-		default:
 			return 1
+		default:
+			return -1
 		}
 	})}
 }

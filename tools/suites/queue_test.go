@@ -11,7 +11,7 @@ func TestQueueOrder(t *testing.T) {
 		{Name: "same-port", Minutes: 8, Lock: "443"}, {Name: "long", Minutes: 9, Lock: "443"},
 	})
 	for _, c := range []struct{ ended, start string }{
-		{"", "quiet"}, {"quiet", "long middle brief"}, {"middle", "short"}, {"short", ""}, {"long", "same-port"}, {"same-port", ""},
+		{"", "long middle brief"}, {"middle", "short"}, {"short", ""}, {"long", "same-port"}, {"same-port", ""}, {"brief", "quiet"},
 	} {
 		q.finish(c.ended)
 		if got := strings.Join(names(q.take()), " "); got != c.start {
@@ -26,7 +26,7 @@ func TestQueueFillsIdleTime(t *testing.T) {
 		{Name: "b", Minutes: 6, CPU: 120}, {Name: "c", Minutes: 5, CPU: 120}, {Name: "sleeps", Minutes: 1, CPU: 60}, {Name: "quiet", Minutes: 20, Alone: true},
 	})
 	for _, c := range []struct{ ended, start string }{
-		{"", "quiet"}, {"quiet", "guests a"}, {"guests", "waits b"}, {"waits", "sleeps"}, {"a", "c"}, {"b", ""}, {"c", ""}, {"sleeps", ""},
+		{"", "guests a"}, {"guests", "waits b"}, {"waits", "sleeps"}, {"a", "c"}, {"b", ""}, {"c", ""}, {"sleeps", "quiet"},
 	} {
 		q.finish(c.ended)
 		if got := strings.Join(names(q.take()), " "); got != c.start {
