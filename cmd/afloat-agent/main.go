@@ -24,7 +24,12 @@ import (
 	"github.com/afloat-project/afloat/internal/model/wire"
 )
 
-func main() { os.Exit(agentcmd.Main(thisHost, os.Args[1:])) }
+func main() {
+	if len(os.Args) > 1 && os.Args[1] == "run" { // as in afloat-agent.service
+		agent.AvoidHugePages()
+	}
+	os.Exit(agentcmd.Main(thisHost, os.Args[1:]))
+}
 
 func thisHost() (agent.Options, error) {
 	k, err := livepatch.Open()

@@ -7,7 +7,9 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
+	"github.com/afloat-project/afloat/internal/base/polltest"
 	"github.com/afloat-project/afloat/internal/builder/kit"
 	"github.com/afloat-project/afloat/internal/lab"
 )
@@ -81,14 +83,20 @@ func (f *fleet) updatesNginx() {
 	f.must(f.Proxy().WaitAllUp(f.Context()))
 }
 
+// agentIsSmall checks the limits that make packages and make bench-idle check on amd64. The limit of
+// memory is for an idle agent, so this one gets time to return what its update has used.
 func (f *fleet) agentIsSmall() {
-	var disk, residentKB int
-	_, err := fmt.Sscan(f.script(f.Hosts()[0], `stat -c %s /usr/bin/afloat-agent
-awk '/^VmRSS/ {print $2}' /proc/$(systemctl show --property=MainPID --value afloat-agent)/status`), &disk, &residentKB)
-	f.must(err)
-	f.Logf("the agent has %d bytes on disk and %d kB resident", disk, residentKB)
-	if disk > 25e6 || residentKB<<10 > 25e6 {
-		f.Error("the limits are 25 MB on disk and 25 MB resident")
+	const sizes = `stat -c %s /usr/bin/afloat-agent
+awk '/^RssAnon/ {print $2}' /proc/$(systemctl show --property=MainPID --value afloat-agent)/status`
+	small := polltest.Within(5*time.Minute, 10*time.Second, func() bool {
+		var disk, anonymousKB int
+		_, err := fmt.Sscan(f.script(f.Hosts()[0], sizes), &disk, &anonymousKB)
+		f.must(err)
+		f.Logf("the agent has %d bytes on disk, and %d kB of anonymous memory", disk, anonymousKB)
+		return disk <= 25e6 && anonymousKB<<10 <= 12e6
+	})
+	if !small {
+		f.Error("the limits are 25 MB on disk and 12 MB of anonymous memory")
 	}
 }
 

@@ -36,6 +36,16 @@ func Check(program string) error {
 // Self returns a path of this process's program, which stays valid when an update replaces the file.
 func Self() string { return fmt.Sprintf("/proc/%d/exe", os.Getpid()) }
 
+// Restart replaces this process by a new start of its program, and returns only if that fails. It uses the
+// program's path and not Self, because the process would otherwise be named "exe".
+func Restart() error {
+	program, err := os.Executable()
+	if err != nil {
+		return err
+	}
+	return syscall.Exec(program, os.Args, os.Environ())
+}
+
 // User is the identity with which a program runs.
 type User struct {
 	UID, GID uint32

@@ -7,7 +7,8 @@ import (
 	"os"
 	"slices"
 	"strings"
-	"syscall"
+
+	"github.com/afloat-project/afloat/internal/base/subprocess"
 )
 
 // restart replaces the process with a new server, under the same process ID, because the old one cannot be closed.
@@ -16,12 +17,8 @@ func restart(ctx context.Context, log *slog.Logger, cause error) error {
 	if ctx.Err() != nil || slices.ContainsFunc(os.Args, namesPipe) {
 		return cause
 	}
-	program, err := os.Executable()
-	if err == nil {
-		log.Warn("the store does not close; restarting the server", "cause", cause)
-		err = syscall.Exec(program, os.Args, os.Environ())
-	}
-	return fmt.Errorf("%w; cannot restart: %w", cause, err)
+	log.Warn("the store does not close; restarting the server", "cause", cause)
+	return fmt.Errorf("%w; cannot restart: %w", cause, subprocess.Restart())
 }
 
 // namesPipe reports whether an argument names a pipe, whose settings a new server could not read again.
