@@ -81,11 +81,12 @@ exec /lib/systemd/systemd-coredump "$1" $(ps -o ruid=,rgid= -p "$1") 11 "$(date 
 END
 cat >/usr/local/bin/log-fault <<END
 #!/bin/sh
-printf '{"__REALTIME_TIMESTAMP":"%s","MESSAGE":"%s[%s]: segfault at 0 ip 1 sp 2 error 4"}\n' "\$(date +%s%6N)" "\$1" "\$2" >>$work/kernel
+printf '{"__REALTIME_TIMESTAMP":"%s","_TRANSPORT":"kernel","MESSAGE":"%s[%s]: segfault at 0 ip 1 sp 2 error 4"}\n' "\$(date +%s%6N)" "\$1" "\$2" >>$work/kernel
 END
 cat >/usr/local/bin/journalctl <<END
 #!/bin/sh
-case "\$*" in *_TRANSPORT=kernel*) exec cat $work/kernel ;; esac
+# One query may ask for the kernel's records and others. journalctl fails if none of its own match.
+case "\$*" in *_TRANSPORT=kernel*) cat $work/kernel; /usr/bin/journalctl "\$@" || test -s $work/kernel; exit ;; esac
 exec /usr/bin/journalctl "\$@"
 END
 chmod 755 /usr/local/bin/{dump-core,log-fault,journalctl}
