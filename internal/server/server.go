@@ -223,7 +223,7 @@ func (s *Server) Run(ctx context.Context) error {
 		wg.Go(func() { s.FollowWithdrawals(ctx) })
 	}
 	wg.Go(func() { s.Settings.Run(ctx) })
-	routes := s.topology.Routes(s.lease.Term(), cluster.Handlers{Report: s.onReport, Orders: s.onOrders, Beats: s.noteBeats, Refused: s.recorder.Refused})
+	routes := s.topology.Routes(s.lease.Term(), cluster.Handlers{Report: s.onReport, Orders: s.onOrders, Beats: s.noteBeats, Refused: s.recorder.Refused, Arrived: s.brake.Arrived})
 	unsubscribe, err := edge.Subscribe(ctx, s.fleet, routes, &s.deaf, s.log)
 	if err != nil {
 		return fmt.Errorf("run server: %w", err)

@@ -231,7 +231,9 @@ func stopHosts(t testing.TB, hosts int) {
 		for asked := 0; asked < hosts; {
 			woken := min(hosts, int(s.fleet.Stats().OutMsgs-before))
 			for ; asked < woken; asked++ {
-				orders, err := s.ordersOf(t.Context(), fleet.HostID(fmt.Sprintf("h%d", asked)), wire.Protocol, nil)
+				id := fleet.HostID(fmt.Sprintf("h%d", asked))
+				s.brake.Arrived(id)
+				orders, err := s.ordersOf(t.Context(), id, wire.Protocol, nil)
 				if err != nil || orders.Permit != nil {
 					t.Errorf("host %d: %+v, %v", asked, orders, err)
 				}

@@ -44,7 +44,7 @@ type EmergencyStop struct {
 	end     context.CancelFunc
 	told    map[fleet.HostID]toldHost
 	orders  dedup.Recent[wire.Desired]
-	asked   map[fleet.HostID]bool // since the last stop or resume
+	asked   map[fleet.HostID]request // those that arrived since the last stop or resume
 	unsaved bool
 	untold  bool            // see news
 	noted   map[string]bool // keys of all that was in Unaudited
@@ -60,6 +60,14 @@ type toldHost struct {
 	generation uint64
 	nonce      string
 }
+
+// request is how far a host's request for orders has come.
+type request uint8
+
+const (
+	waiting request = iota + 1
+	answered
+)
 
 // stopFile is what is kept of it beside the store.
 type stopFile struct {
@@ -81,7 +89,7 @@ const (
 // Open reads whether everything is stopped. A file that cannot be read
 // stops everything: nobody can say that it was not so.
 func Open(dir *os.Root) *EmergencyStop {
-	b := &EmergencyStop{dir: dir, told: map[fleet.HostID]toldHost{}, asked: map[fleet.HostID]bool{}, noted: map[string]bool{}}
+	b := &EmergencyStop{dir: dir, told: map[fleet.HostID]toldHost{}, asked: map[fleet.HostID]request{}, noted: map[string]bool{}}
 	b.running, b.end = context.WithCancel(context.Background())
 	b.spare()
 	data, err := dir.ReadFile(FileName)
@@ -224,6 +232,23 @@ func (b *EmergencyStop) spare() {
 	}
 }
 
+// Arrived notes a request for orders before it is queued. Only a request that arrives after a stop or resume
+// shows that the host has heard of it: the host may have given up on one that waited for a hung event loop.
+func (b *EmergencyStop) Arrived(id fleet.HostID) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if b.asked[id] != answered {
+		b.asked[id] = waiting
+	}
+}
+
+// noteAnswer needs mu to be held.
+func (b *EmergencyStop) noteAnswer(id fleet.HostID) {
+	if b.asked[id] == waiting {
+		b.asked[id] = answered
+	}
+}
+
 // Note keeps what a host is told.
 func (b *EmergencyStop) Note(name string, d wire.Desired) {
 	b.mu.Lock()
@@ -231,7 +256,8 @@ func (b *EmergencyStop) Note(name string, d wire.Desired) {
 	common := d
 	common.Host, common.Generation, common.Nonce = "", 0, ""
 	shared := b.orders.Share(common, func(x, y *wire.Desired) bool { return x.Rollout == y.Rollout && reflect.DeepEqual(x, y) })
-	b.told[d.Host], b.asked[d.Host] = toldHost{name, shared, d.Generation, d.Nonce}, true
+	b.told[d.Host] = toldHost{name, shared, d.Generation, d.Nonce}
+	b.noteAnswer(d.Host)
 }
 
 // Expect notes a host that has yet to ask this server: a stop is not to pass it over in silence.
@@ -246,6 +272,7 @@ func (b *EmergencyStop) Forget(id fleet.HostID) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	delete(b.told, id)
+	delete(b.asked, id)
 }
 
 // Halted is what a host is told while everything is stopped: what it was told
@@ -255,7 +282,8 @@ func (b *EmergencyStop) Halted(id fleet.HostID) (wire.Desired, bool) {
 	defer b.mu.Unlock()
 	last, halted := b.told[id].desired, wire.Desired{}
 	if last != nil {
-		halted, b.asked[id] = *last, true
+		b.noteAnswer(id)
+		halted = *last
 		halted.Host, halted.Generation, halted.Nonce = id, b.told[id].generation, b.told[id].nonce
 	}
 	halted.Mode = fleet.ModeObserve
@@ -267,7 +295,7 @@ func (b *EmergencyStop) behind() (ids []fleet.HostID) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	for id := range b.told {
-		if !b.asked[id] {
+		if b.asked[id] != answered {
 			ids = append(ids, id)
 		}
 	}
@@ -313,7 +341,7 @@ func (b *EmergencyStop) result() api.StopResult {
 	defer b.mu.Unlock()
 	var silent []string
 	for id, host := range b.told {
-		if !b.asked[id] {
+		if b.asked[id] != answered {
 			silent = append(silent, host.name)
 		}
 	}

@@ -48,7 +48,7 @@ func (f publishFunc) Publish(subject string, _ []byte) error { f(subject); retur
 func TestWakeTenThousand(t *testing.T) {
 	const hosts = 10_000
 	synctest.Test(t, func(t *testing.T) {
-		b := &EmergencyStop{told: map[fleet.HostID]toldHost{}, asked: map[fleet.HostID]bool{}}
+		b := &EmergencyStop{told: map[fleet.HostID]toldHost{}, asked: map[fleet.HostID]request{}}
 		online := map[string]fleet.HostID{}
 		for n := range hosts {
 			id := fleet.HostID(fmt.Sprint("h", n))
@@ -61,6 +61,7 @@ func TestWakeTenThousand(t *testing.T) {
 		var asked []time.Duration
 		h := b.wake(t.Context(), publishFunc(func(subject string) {
 			if id, ok := online[subject]; ok {
+				b.Arrived(id)
 				b.Halted(id)
 				asked = append(asked, time.Since(began))
 			}
@@ -74,7 +75,7 @@ func TestWakeTenThousand(t *testing.T) {
 	})
 }
 
-// Requests for orders that wait for a hung event loop are answered as soon as the stop is set, before any host is woken.
+// A host may ask between the stop and the first nudge.
 func TestStopCountsHostsThatWereAlreadyAsking(t *testing.T) {
 	dir, err := os.OpenRoot(t.TempDir())
 	if err != nil {
@@ -85,8 +86,9 @@ func TestStopCountsHostsThatWereAlreadyAsking(t *testing.T) {
 	b.Note("web-1", wire.Desired{Host: "early"})
 	b.Note("web-2", wire.Desired{Host: "woken"})
 	b.Set(&plan.Stop{By: "root"}, nil, audit.Actor{}, "drill")
+	b.Arrived("early")
 	b.Halted("early")
-	if h := b.wake(t.Context(), publishFunc(func(string) { b.Halted("woken") })); h.Told != 2 || h.Of != 2 {
+	if h := b.wake(t.Context(), publishFunc(func(string) { b.Arrived("woken"); b.Halted("woken") })); h.Told != 2 || h.Of != 2 {
 		t.Errorf("%d of %d hosts were notified, want 2 of 2", h.Told, h.Of)
 	}
 }

@@ -185,7 +185,7 @@ func (m *ClusterNode) Routes(term uint64, h Handlers) []edge.Route {
 			}
 		})
 	}
-	return []edge.Route{fromHost(wire.AllReports, h.Report), fromHost(wire.AllRequests, h.Orders),
+	return []edge.Route{fromHost(wire.AllReports, h.Report), h.announcing(fromHost(wire.AllRequests, h.Orders)),
 		route(beatsTo, told(m.log, "heartbeats", h.Beats)),
 		route(refusedTo, told(m.log, "refusal", func(_ context.Context, e audit.Entry) { h.Refused(e) }))}
 }

@@ -102,7 +102,7 @@ func (s *Standalone) Routes(_ uint64, h Handlers) []edge.Route {
 			beats, taken = map[fleet.HostID]wire.Beat{}, 0
 		}
 	}
-	return []edge.Route{direct(wire.AllReports, reportBatch, h.Report), direct(wire.AllRequests, ordersBatch, h.Orders),
+	return []edge.Route{direct(wire.AllReports, reportBatch, h.Report), h.announcing(direct(wire.AllRequests, ordersBatch, h.Orders)),
 		{Subject: wire.AllBeats, Batch: reportBatch, Admit: s.Quotas.Admit, Handle: onBeat}}
 }
 

@@ -65,6 +65,23 @@ type Handlers struct {
 	Report, Orders func(ctx context.Context, sender fleet.HostID, m *nats.Msg)
 	Beats          func(context.Context, map[fleet.HostID]wire.Beat)
 	Refused        func(audit.Entry)
+	// Arrived learns of a request for orders before it is queued, and must not block.
+	Arrived func(sender fleet.HostID)
+}
+
+// announcing returns the route of requests for orders with a call of Arrived for each that it admits.
+func (h Handlers) announcing(r edge.Route) edge.Route {
+	admit := r.Admit
+	r.Admit = func(m *nats.Msg) bool {
+		if !admit(m) {
+			return false
+		}
+		if id, err := wire.SubjectHost(m.Subject); err == nil {
+			h.Arrived(id)
+		}
+		return true
+	}
+	return r
 }
 
 // Config configures a Topology. server.Config describes the fields.
