@@ -31,6 +31,11 @@ func nextSteps(d api.RolloutDetail) []step {
 	abort := func(choice api.RevertChoice, purpose string) step {
 		return step{haltCommand(d.Rollout, api.VerbAbort, choice), purpose}
 	}
+	keep := abort(api.RevertKeep, "or end it and keep the change")
+	endings, ifAtFault := []step{do("revert", "or take the change back"), keep}, do("revert", "if the change is the cause")
+	if onlyRestarts(d.Rollout) {
+		endings, ifAtFault = []step{keep}, abort(api.RevertKeep, ifAtFault.purpose)
+	}
 	code := reason.Code(d.Code)
 	switch {
 	case d.Stopped != "":
@@ -40,15 +45,15 @@ func nextSteps(d api.RolloutDetail) []step {
 	case d.Can(api.VerbResume) && code == reason.RuleSecondPerson:
 		return []step{do("resume", "approve it, as another operator"), abort(api.RevertKeep, "or cancel it")}
 	case code == reason.RuleWaveApproval:
-		return []step{do("promote", "approve the next wave"), do("revert", "or take the change back"), abort(api.RevertKeep, "or end it and keep the change")}
+		return append([]step{do("promote", "approve the next wave")}, endings...)
 	case d.Can(api.VerbResume) && code == reason.RuleUpdateHint:
 		return []step{do("resume", "continue now, in spite of the hint")}
 	case d.Can(api.VerbResume) && unblockFailed(d) != "":
 		return blockedSteps(d)
 	case d.Can(api.VerbResume) && code == reason.Operator:
-		return []step{do("resume", "continue"), do("revert", "or take the change back"), abort(api.RevertKeep, "or end it and keep the change")}
+		return append([]step{do("resume", "continue")}, endings...)
 	case d.Can(api.VerbResume):
-		return []step{inspection(d), do("revert", "if the change is the cause"), do("resume", "if it is not")}
+		return []step{inspection(d), ifAtFault, do("resume", "if it is not")}
 	case d.Fault != "":
 		return []step{serverLog}
 	case stalledByHosts(d.Rollout):
@@ -69,7 +74,7 @@ func nextSteps(d api.RolloutDetail) []step {
 		return []step{do("evidence", "see why updates did not go in"), {"afloat updates --by host", "see what each host lacks"}}
 	case d.Coverage != nil && len(d.Coverage.Lacks) > 0, d.State == api.RolloutIncomplete && d.Result == nil:
 		return retrySteps(d)
-	case cmp.Or(d.Halted, d.State) == api.RolloutAborted && d.Have > 0 && d.Can(api.VerbRevert) && code != reason.Superseded:
+	case cmp.Or(d.Halted, d.State) == api.RolloutAborted && d.Have > 0 && d.Can(api.VerbRevert) && code != reason.Superseded && !onlyRestarts(d.Rollout):
 		return []step{do("revert", "to take the change back")}
 	case d.State == api.RolloutReverted && d.Rule != "" && len(d.Reasons) > len(d.MinorReasons):
 		return []step{do("evidence", "see the evidence")}

@@ -51,7 +51,7 @@ func (t *turn) revertedReason(r *rollout.Rollout) string {
 	if o := tally.OverlapOf(t.State, t.Inventory, r); o.Kept > 0 {
 		why += fmt.Sprintf("; not reverted on %s (%s), where %s applied the same change", fleet.Count(o.Kept), o.Names, o.Rollouts())
 	}
-	var failed, replaced []fleet.HostID
+	var failed, replaced, kept []fleet.HostID
 	for _, id := range t.Inventory.Hosts() {
 		h := t.State.Decided(id)
 		switch p := h.In(r.ID); {
@@ -60,10 +60,15 @@ func (t *turn) revertedReason(r *rollout.Rollout) string {
 			failed = append(failed, id)
 		case p.Phase.Exposed() && !t.State.Stands(h, p, &t.Inventory.Host(id).Report):
 			replaced = append(replaced, id)
+		case h.Rollout == r.ID && h.NoWayBack(p.Phase, t.Inventory.Host(id).Report):
+			kept = append(kept, id)
 		}
 	}
 	if len(replaced) > 0 {
 		why += fmt.Sprintf("; nothing to revert on %s (%s), where a later change has replaced it", fleet.Count(len(replaced)), t.Some(replaced))
+	}
+	if len(kept) > 0 {
+		why += fmt.Sprintf("; the change stays on %s (%s), where it cannot be reverted", fleet.Count(len(kept)), t.Some(kept))
 	}
 	if len(failed) > 0 {
 		why += fmt.Sprintf("; the revert failed on %s (%s)", fleet.Count(len(failed)), gate.Some(failed, t.Inventory.Name))
