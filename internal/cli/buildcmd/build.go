@@ -316,11 +316,11 @@ func (j buildJob) draft(cmd *cobra.Command, t kernelTarget, progress io.Writer, 
 
 // draftWith is draft once its inputs are at hand.
 func (j buildJob) draftWith(cmd *cobra.Command, k *kit.Kit, earlier *build.Predecessor, inputs []build.Input, out string, tell func(string)) (*build.Draft, error) {
-	f := j.flags
+	f, began := j.flags, time.Now()
 	draft, err := build.Make(cmd.Context(), build.Options{
 		Kit: k, Name: f.name, CVEs: f.cves, Reboot: j.reboot, On: earlier, Patches: inputs, Parallel: f.jobs, NoCache: f.noCache, LeaveOutStuck: f.leaveOutStuck,
 		KeepGoing: f.keepGoing, ReportsSkips: j.reportsSkips, Replaces: j.predecessors(),
-		Now: time.Now(), Progress: tell, Signer: j.keys.Module,
+		Now: began, Progress: tell, Signer: j.keys.Module,
 	})
 	if err == nil {
 		draft.Manifest.Evidence.Notes = slices.Concat(draft.Manifest.Evidence.Notes, j.notes, droppedNotes(draft.Manifest))
@@ -332,7 +332,7 @@ func (j buildJob) draftWith(cmd *cobra.Command, k *kit.Kit, earlier *build.Prede
 	if err != nil {
 		return nil, explainBuild(err, k.Ref.String())
 	}
-	return draft, nil
+	return draft, outlastStamp(cmd.Context(), began)
 }
 
 // Predecessor reads the bundle to build on; nil for none. Its diffs are signed again, so the
