@@ -69,17 +69,12 @@ type Handlers struct {
 	Arrived func(sender fleet.HostID)
 }
 
-// announcing returns the route of requests for orders with a call of Arrived for each that it admits.
+// announcing returns the route of requests for orders with a call of Arrived for each that it will answer.
 func (h Handlers) announcing(r edge.Route) edge.Route {
-	admit := r.Admit
-	r.Admit = func(m *nats.Msg) bool {
-		if !admit(m) {
-			return false
-		}
+	r.Queuing = func(m *nats.Msg) {
 		if id, err := wire.SubjectHost(m.Subject); err == nil {
 			h.Arrived(id)
 		}
-		return true
 	}
 	return r
 }

@@ -85,6 +85,7 @@ func (in *Quotas) Admit(m *nats.Msg) bool { return in.admits(m, time.Now()) }
 type line struct {
 	waiting chan *nats.Msg
 	handle  func(context.Context, *nats.Msg, bool)
+	queuing func(*nats.Msg) // Route.Queuing
 	log     *slog.Logger
 	bytes   atomic.Int64
 	deaf    *atomic.Bool // set when something did not fit: the silence of hosts may be the server's own
@@ -115,6 +116,9 @@ func (l *line) offer(m *nats.Msg) {
 		l.bytes.Add(-size)
 		l.deaf.Store(true)
 		return
+	}
+	if hasRoom := len(l.waiting) < cap(l.waiting); hasRoom && l.queuing != nil {
+		l.queuing(m)
 	}
 	select {
 	case l.waiting <- m:
@@ -160,6 +164,8 @@ type Route struct {
 	Subject string
 	// Admit runs on the connection's goroutine, and reports whether to queue the message.
 	Admit func(*nats.Msg) bool
+	// Queuing, if set, runs there too, for a message that is neither dropped nor put off. It must not block.
+	Queuing func(*nats.Msg)
 	// Handle runs on the queue's goroutine. idle is set if no other message waits.
 	Handle func(ctx context.Context, m *nats.Msg, idle bool)
 	// Batch is how long a busy queue collects messages once it has run empty, or 0.
@@ -180,7 +186,7 @@ func Subscribe(ctx context.Context, nc *nats.Conn, routes []Route, deaf *atomic.
 		wg.Wait()
 	}
 	for _, r := range routes {
-		l := &line{waiting: make(chan *nats.Msg, waitingMessages), deaf: deaf, log: log, handle: r.Handle, pause: r.Batch}
+		l := &line{waiting: make(chan *nats.Msg, waitingMessages), deaf: deaf, log: log, handle: r.Handle, queuing: r.Queuing, pause: r.Batch}
 		wg.Go(func() { l.run(ctx) })
 		sub, err := nc.Subscribe(r.Subject, func(m *nats.Msg) {
 			if r.Admit(m) {
