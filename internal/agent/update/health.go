@@ -135,6 +135,7 @@ type Settling struct {
 // updating is the time since the update began, and checking the time since the round did.
 func (u *Updater) Settled(ctx context.Context, of converge.InstalledSet, round *Settling, updating, checking time.Duration) error {
 	round.Left = 0
+	asked := time.Now()
 	t, err := u.store.get(of.Tx)
 	for err == nil {
 		var services []unit.Service
@@ -142,7 +143,9 @@ func (u *Updater) Settled(ctx context.Context, of converge.InstalledSet, round *
 		if services, err = u.daemons(ctx, t.baseline, round.waiting...); err != nil {
 			break
 		}
-		if trouble := round.judge(t.baseline, services, u.Settle, updating, checking); trouble != nil {
+		// The ages count from systemd's answer. If that is slow, a restart must not look older than the update.
+		late := time.Since(asked)
+		if trouble := round.judge(t.baseline, services, u.Settle, min(updating, unit.Never-late)+late, checking); trouble != nil {
 			return trouble
 		} else if all {
 			break
