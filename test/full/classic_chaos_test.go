@@ -147,7 +147,7 @@ func (f *fleet) checkSample(id string, young int) {
 			for _, phase := range []api.HostPhase{api.HostDraining, api.HostRebooting, api.HostVerifying, api.HostWarming} {
 				out += d.Phases[string(phase)]
 			}
-			mostOut = max(mostOut, out)
+			mostOut = max(mostOut, out, mostAtOnce(d.Members)) // a container can reboot between two polls
 			return complete.met(d)
 		}})
 	})
@@ -165,6 +165,34 @@ func (f *fleet) checkSample(id string, young int) {
 	status := f.afloat("rollout", "status", id, "--verbose")
 	if !slices.Equal(after[:young], before[:young]) || !strings.Contains(status, "up for less than") {
 		f.Errorf("the first %d hosts were not skipped for their uptime:\n%s", young, status)
+	}
+}
+
+// mostAtOnce returns how many of a rollout's finished hosts were at work together, by their recorded times.
+func mostAtOnce(hosts []api.RolloutHost) (most int) {
+	for i, h := range hosts {
+		if h.Started.IsZero() || h.Finished.IsZero() {
+			continue
+		}
+		together := 1
+		for j, other := range hosts {
+			if j != i && !other.Started.After(h.Started) && other.Finished.After(h.Started) && h.Finished.After(other.Started) {
+				together++
+			}
+		}
+		most = max(most, together)
+	}
+	return most
+}
+
+func TestMostAtOnce(t *testing.T) {
+	host := func(from, to int64) api.RolloutHost {
+		return api.RolloutHost{Started: time.Unix(from, 0), Finished: time.Unix(to, 0)}
+	}
+	for want, hosts := range [][]api.RolloutHost{{{}}, {host(1, 1), host(1, 3), host(3, 5), {}}, {host(1, 4), host(3, 5)}} {
+		if got := mostAtOnce(hosts); got != want {
+			t.Errorf("%+v: got %d, want %d", hosts, got, want)
+		}
 	}
 }
 
