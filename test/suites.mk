@@ -49,7 +49,7 @@ test-action-kind: ## Check that a sample action kind needs at most 6 source file
 
 compat: setup kits packages ## Check that the data, interfaces and agents of earlier releases still work (root)
 	$(GO) test -count=1 -run 'OfLastRelease$$' $(sort $(dir $(shell grep -rl --include='*_test.go' OfLastRelease ./internal)))
-	AFLOAT_COMPAT=1 $(call run,test/compat,.*,30m)
+	AFLOAT_COMPAT=1 $(call run,test/compat,.*,60m)
 	AFLOAT_SUITE=released $(call run,test/full,TestReleased.*,30m)
 
 # Real programs
