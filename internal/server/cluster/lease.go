@@ -18,9 +18,16 @@ const (
 	sharedTTL = 5 * time.Second
 )
 
+// renewable is the part of a store.Lease that keeps it.
+type renewable interface {
+	TTL() time.Duration
+	Renew(context.Context) error
+	Recover(context.Context) error
+}
+
 // KeepLease renews the lease until ctx ends. It gives up, and thereby ends the
 // server, when another server leads or the store has not taken it for too long.
-func (b *Base) KeepLease(ctx context.Context, lease *store.Lease) error {
+func (b *Base) KeepLease(ctx context.Context, lease renewable) error {
 	tick := time.NewTicker(lease.TTL() / 3)
 	defer tick.Stop()
 	renewed := time.Now()
@@ -31,14 +38,15 @@ func (b *Base) KeepLease(ctx context.Context, lease *store.Lease) error {
 		case <-tick.C:
 		}
 		err := lease.Renew(ctx)
+		if errors.Is(err, store.ErrConflict) { // also after an expiry, or a renewal that was stored after its timeout
+			err = lease.Recover(ctx)
+		}
+		_, held := errors.AsType[*store.HeldError](err)
+		anotherLeads := held || errors.Is(err, store.ErrConflict)
 		switch {
 		case err == nil:
 			renewed = time.Now()
-		case errors.Is(err, store.ErrConflict):
-			if lease.Recover(ctx) == nil {
-				renewed = time.Now()
-				continue
-			}
+		case anotherLeads:
 			return fmt.Errorf("lost the leader lease: %w", err)
 		case b.Dir.Hangs():
 			renewed = time.Now()

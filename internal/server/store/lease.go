@@ -265,6 +265,7 @@ func (s *Store) leadChange(ctx context.Context, subject string, fn func(old []by
 
 // Recover settles a renewal whose outcome was lost: it renews again if the
 // lease is still this owner's, or free, and no other epoch has begun.
+// It returns ErrConflict or a *HeldError only if another server has taken over.
 func (l *Lease) Recover(ctx context.Context) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -279,7 +280,11 @@ func (l *Lease) Recover(ctx context.Context) error {
 		return &HeldError{held}
 	}
 	l.seq = seq
-	return l.renew(ctx)
+	err = l.renew(ctx)
+	if errors.Is(err, ErrConflict) { // the expiry or a late renewal may have come between; the next call can tell
+		return fmt.Errorf("recover lease: %w: it changed meanwhile", ErrUnknown)
+	}
+	return err
 }
 
 // Keep keeps something small for whichever server leads next, under a name of letters, digits and dashes.
