@@ -115,7 +115,8 @@ func (f *fleet) fallsBack(bundle, release, version string) {
 }
 
 // ownServer installs the server's package, moves the agent to that server, and has it restart nginx.
-const ownServer = `cd /root
+const ownServer = `trap '[ $? = 0 ] || journalctl --no-pager --lines=40 --unit=afloat >&2' EXIT
+cd /root
 mkdir -p /etc/afloat
 echo 'advertise: [127.0.0.1]' >/etc/afloat/server.yaml
 dpkg -i afloat.deb
