@@ -108,7 +108,7 @@ func (o Options) executor(ceiling fleet.Mode) executor.Options {
 	}
 	o.NoPolicyChecks = o.Settings != nil && !o.Settings.PolicyChecks
 	return executor.Options{Folder: o.Folder, Drivers: o.Drivers, Kernel: o.Kernel, Machine: o.Machine, Crash: o.Crash,
-		Checks: o.Checks, VerifyWithin: o.VerifyWithin, Limits: o.Limits.OrDefaults(), Ceiling: ceiling, Log: o.Log,
+		Checks: o.Checks, VerifyWithin: o.VerifyWithin, Reconnect: o.Timing.Reconnect, Limits: o.Limits.OrDefaults(), Ceiling: ceiling, Log: o.Log,
 		PinnedKeysOnly: o.Settings != nil && o.Settings.PinnedKeysOnly}
 }
 
@@ -120,6 +120,8 @@ type Timing struct {
 	Ack    time.Duration // 5 s: how long a report or a request may go unanswered
 	// Silence is how long a connection may go without orders before it is replaced: 3 min.
 	Silence time.Duration
+	// Reconnect is how long the health checks wait for the server: 1 min, or VerifyWithin if that is shorter.
+	Reconnect time.Duration
 }
 
 func (t Timing) withDefaults() Timing {

@@ -6,6 +6,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/afloat-project/afloat/internal/agent"
 	"github.com/afloat-project/afloat/internal/agent/agenttest"
@@ -94,6 +95,19 @@ func TestBootWayOfAnUpdate(t *testing.T) {
 			p.isDefault(p.loader, r.Kernel.Release)
 		})
 	}
+}
+
+// The agent's time to reach the server is apart from the time for the other checks, which is short in these tests.
+func TestBootWayWaitsForASlowServer(t *testing.T) {
+	p := newPackageHost(t)
+	p.start()
+	p.orderShort(newKernel)
+	p.goesDownBy(wire.BootKexec)
+	p.with(func() { p.running = maps.Clone(p.installed) })
+	p.server.deaf.Store(true)
+	p.start()
+	time.AfterFunc(2*p.options().VerifyWithin, func() { p.server.deaf.Store(false) })
+	p.took(wire.BootKexec, reason.SoftRebootInsufficient)
 }
 
 func TestBootWayBackIsTheFirmware(t *testing.T) {

@@ -65,8 +65,9 @@ func (h *testHost) options() agent.Options {
 		Folder: h.folder, Kernel: h.kernel, Machine: h.kernel, Crash: h.kernel, Checks: agenttest.Checks{Kernel: h.kernel},
 		Drivers:      executor.Drivers{Boots: h.boots, Units: h.units, Modules: h.modules, Modprobe: h.modprobe},
 		VerifyWithin: 500 * time.Millisecond, Version: "test", Limits: h.limits,
-		Log:    slog.New(slog.NewTextHandler(h.t.Output(), &slog.HandlerOptions{Level: slog.LevelDebug})),
-		Timing: agent.Timing{Orders: 2 * time.Second, Beat: 100 * time.Millisecond, Look: 50 * time.Millisecond, Ack: time.Second},
+		Log: slog.New(slog.NewTextHandler(h.t.Output(), &slog.HandlerOptions{Level: slog.LevelDebug})),
+		Timing: agent.Timing{Orders: 2 * time.Second, Beat: 100 * time.Millisecond, Look: 50 * time.Millisecond, Ack: time.Second,
+			Reconnect: 10 * time.Second},
 	}
 }
 

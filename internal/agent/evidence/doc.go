@@ -21,6 +21,8 @@ const DefaultWithin = 10 * time.Minute
 type Settings struct {
 	// Within is how long the health checks may fail after an action.
 	Within time.Duration
+	// Reconnect is how long an agent that has just started may take to reach the server. Zero means a minute, or Within if that is shorter.
+	Reconnect time.Duration
 	// Proven is how long an update must work in rotation until it is stable.
 	Proven time.Duration
 	// Lone is set during a local order. No server then holds a rollout while the evidence is unclear.

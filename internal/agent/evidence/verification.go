@@ -1,6 +1,7 @@
 package evidence
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"time"
@@ -113,7 +114,7 @@ func (v Verification) judgeFailure(e Examination, j *converge.Journal, s Setting
 	staysLost := e.Lost && checked > s.Within/graceShare
 	hopeless := e.Final || staysLost || v.signalCounts(e, j.Update, s)
 	unreachable := symptom.Code == verdict.Unreachable
-	mayReconnect := unreachable && checked < min(s.Within, reconnects)
+	mayReconnect := unreachable && checked < cmp.Or(s.Reconnect, min(s.Within, reconnects))
 	if certain := repeated && hopeless; !certain {
 		if waited < s.limitOf(symptom, j.Update) || mayReconnect {
 			return Result{Probes: converge.Probes{Lacking: failure}}, v

@@ -73,6 +73,7 @@ type Options struct {
 	Crash        CrashSource
 	Checks       Checks
 	VerifyWithin time.Duration
+	Reconnect    time.Duration // see evidence.Settings
 	Limits       converge.Limits
 	Ceiling      fleet.Mode
 	Log          *slog.Logger

@@ -84,6 +84,8 @@ type hands struct {
 	modules Modules // what Drivers.Modules has made, or nil
 	checks  Checks  // nil: nothing is looked at
 	within  time.Duration
+	// reconnect is evidence.Settings.Reconnect.
+	reconnect time.Duration
 
 	seen       handsSeen
 	trials     trials
@@ -153,8 +155,8 @@ func newHands(o Options) hands {
 	if o.VerifyWithin == 0 {
 		o.VerifyWithin = evidence.DefaultWithin
 	}
-	h := hands{Drivers: o.Drivers, checks: o.Checks, within: o.VerifyWithin, shields: shields{host: o.Modprobe}, updating: &updating{},
-		prepared: &preparedReboot{}, rebooting: &rebooting{}, startup: newStartup(), afterRevert: &afterRevert{}}
+	h := hands{Drivers: o.Drivers, checks: o.Checks, within: o.VerifyWithin, reconnect: o.Reconnect, shields: shields{host: o.Modprobe},
+		updating: &updating{}, prepared: &preparedReboot{}, rebooting: &rebooting{}, startup: newStartup(), afterRevert: &afterRevert{}}
 	if tracker, able := o.Checks.(codeTracker); able {
 		tracker.KeepIn(o.State)
 	}

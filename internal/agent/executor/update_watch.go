@@ -60,7 +60,7 @@ const countEvery = 4 * time.Second
 
 // watchSettings leaves out Drains, which costs a look at the host and matters only out of rotation.
 func (h *Executor) watchSettings() evidence.Settings {
-	return evidence.Settings{Within: h.hands.within, Proven: h.limits.Proven, Lone: h.runner}
+	return evidence.Settings{Within: h.hands.within, Reconnect: h.hands.reconnect, Proven: h.limits.Proven, Lone: h.runner}
 }
 
 func (h *Executor) watchInterval() time.Duration { return h.watchSettings().LookEvery() }
