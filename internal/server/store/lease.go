@@ -269,11 +269,12 @@ func (s *Store) leadChange(ctx context.Context, subject string, fn func(old []by
 func (l *Lease) Recover(ctx context.Context) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if err := l.Check(ctx); err != nil {
-		return fmt.Errorf("recover lease: %w", err)
-	}
 	seq, held, err := l.store.holder(ctx)
 	if err != nil {
+		return fmt.Errorf("recover lease: %w", err)
+	}
+	// The epoch is read second, so that it shows a rival that has already released the lease.
+	if err := l.Check(ctx); err != nil {
 		return fmt.Errorf("recover lease: %w", err)
 	}
 	if held.Owner != "" && held.Owner != l.owner {

@@ -8,6 +8,8 @@ import (
 
 	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nats.go/jetstream"
+
+	"github.com/afloat-project/afloat/internal/base/polltest"
 )
 
 // overtaken stores a copy of each message first, like an earlier write that a slow disk has delayed.
@@ -34,5 +36,50 @@ func TestOwnLateRenewalIsNoRival(t *testing.T) {
 	s.js = direct
 	if err := lease.Recover(t.Context()); err != nil {
 		t.Errorf("the next recovery failed: %v", err)
+	}
+}
+
+// interrupted calls before each time that the lease is read.
+type interrupted struct {
+	jetstream.Stream
+	before func()
+}
+
+func (i interrupted) GetLastMsgForSubject(ctx context.Context, subject string) (*jetstream.RawStreamMsg, error) {
+	if subject == leaseSubject {
+		i.before()
+	}
+	return i.Stream.GetLastMsgForSubject(ctx, subject)
+}
+
+func TestRecoveryNoticesARivalThatHasLeft(t *testing.T) {
+	ctx, conn := t.Context(), newRig(t, t.TempDir()).store.js.Conn()
+	open := func() *Store {
+		s, err := Open(ctx, conn, Options{Shared: true, Replicas: 1})
+		if err != nil {
+			t.Fatal(err)
+		}
+		return s
+	}
+	first, rival := open(), open()
+	lease, err := first.Lead(ctx, "first", time.Second)
+	if err != nil {
+		t.Fatal(err)
+	}
+	polltest.Until(t, "the lease to expire", func() bool {
+		_, held, err := rival.holder(ctx)
+		return err == nil && held.Owner == ""
+	})
+	first.lead = interrupted{first.lead, func() {
+		taken, err := rival.Lead(ctx, "rival", time.Minute)
+		if err == nil {
+			err = taken.Release(ctx)
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+	}}
+	if err := lease.Recover(ctx); !errors.Is(err, ErrConflict) {
+		t.Errorf("got %v, want a conflict", err)
 	}
 }
