@@ -79,7 +79,8 @@ func (s *Server) ordersOf(ctx context.Context, id fleet.HostID, protocol int, sa
 	if d, known := s.brake.Halted(id); known {
 		d.Epoch = max(d.Epoch, s.lease.Epoch())
 		signed, err := wire.Sign(s.identity.OrdersKey(), wire.ContextDesired, wire.For(protocol, d))
-		return wire.Orders{Desired: signed}, err
+		// An agent that is told otherwise announces its lists in another form, which the server would have to fetch.
+		return wire.Orders{Desired: signed, Origins: true, Binaries: true}, err
 	}
 	ctx, cancel := context.WithTimeout(ctx, unknownWait)
 	defer cancel()

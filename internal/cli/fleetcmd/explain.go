@@ -3,6 +3,7 @@ package fleetcmd
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -100,7 +101,7 @@ func explanation(e api.Explanation, now time.Time) string {
 	f.add("Facts", fleet.Labels(e.Host.Facts).String())
 	f.add("Kernel", row[1])
 	f.add("Patches", row[2])
-	mode := strings.Replace(row[3], "(set to "+string(e.Host.Mode)+")", "(the server requests "+string(e.Host.Mode)+", which the agent has not applied)", 1)
+	mode := explainMode(row[3], e.Host.Mode, e.Causes)
 	f.add("Agent", fmt.Sprintf("mode %s, phase %s", mode, row[4]))
 	if r := e.Host.Report; r != nil {
 		f.add("Vendor", vendorLines(r.Vendor)...)
@@ -167,4 +168,13 @@ func addCauses(f *fields, e api.Explanation) {
 			f.add("Note", c.Text)
 		}
 	}
+}
+
+// explainMode adds to a host's mode column why the agent is not in the mode that is set.
+func explainMode(column string, set api.Mode, causes []api.Cause) string {
+	why := "(the server requests " + string(set) + ", which the agent has not applied)"
+	if slices.ContainsFunc(causes, func(c api.Cause) bool { return c.Code == string(reason.Stopped) }) {
+		why = "(set to " + string(set) + ", which does not apply during the emergency stop)"
+	}
+	return strings.Replace(column, "(set to "+string(set)+")", why, 1)
 }
