@@ -13,6 +13,7 @@ import (
 	"github.com/afloat-project/afloat/internal/engine/rollout"
 	"github.com/afloat-project/afloat/internal/engine/state"
 	"github.com/afloat-project/afloat/internal/model/verdict"
+	"github.com/afloat-project/afloat/internal/model/wire"
 )
 
 // HostsNow is how the hosts of a package rollout are at present.
@@ -39,7 +40,7 @@ func (x *HostsNow) add(r *rollout.Rollout, h *state.Host, seen *inventory.HostSt
 	case h != nil && h.Phase.Acting(): // it may be rebooting, and is judged afterwards
 	case seen.Offline(now):
 		x.Offline.add(seen.Name)
-	case seen.Report.Down.Symptom != "" || eligible.StillDown(seen, h) || len(seen.Report.Troubles) > 0:
+	case seen.Report.Down.Symptom != "" || eligible.StillDown(seen, h) || wire.AnyFailure(seen.Report.Troubles):
 		x.Unhealthy.add(seen.Name)
 	case patched && seen.Report.Pending.NeedsReboot():
 		x.RebootDue.add(seen.Name)

@@ -33,6 +33,11 @@ const (
 	MaxSuspects = 300
 )
 
+// AnyFailure reports whether some troubles show a failure, or leave one open. A stop for a backup does neither.
+func AnyFailure(all []Trouble) bool {
+	return slices.ContainsFunc(all, func(t Trouble) bool { return t.Symptom.Code.Unhealthy() || t.Holds })
+}
+
 // SameTroubles reports whether two reports have the same troubles, whatever their texts.
 func SameTroubles(a, b []Trouble) bool {
 	return slices.EqualFunc(a, b, func(x, y Trouble) bool {

@@ -8,6 +8,7 @@ import (
 	"github.com/afloat-project/afloat/internal/engine/explain"
 	"github.com/afloat-project/afloat/internal/engine/gate"
 	"github.com/afloat-project/afloat/internal/model/fleet"
+	"github.com/afloat-project/afloat/internal/model/wire"
 	"github.com/afloat-project/afloat/internal/server/loop"
 	"github.com/afloat-project/afloat/internal/server/view"
 )
@@ -35,7 +36,7 @@ func (s *Service) failedHosts(ctx context.Context, members view.Members) (first 
 			all[i] = view.FailedHost{RolloutHost: m.RolloutHost, Gone: true}
 			if h := f.Hosts.Host(fleet.HostID(m.ID)); h != nil {
 				report := h.Status().Report
-				failing := gate.Harmed(report) || report.Down.Symptom != "" || len(report.Troubles) > 0
+				failing := gate.Harmed(report) || report.Down.Symptom != "" || wire.AnyFailure(report.Troubles)
 				all[i] = view.FailedHost{RolloutHost: m.RolloutHost, Offline: h.Offline(s.clock.Now()), Harmed: failing,
 					Drained:     explain.CannotReturn(&report) || f.State.Decided(h.ID()).Drained(),
 					Quarantined: eligible.Quarantined(f.State, h.ID()) != nil, Kernel: report.Kernel.Release, Live: liveOn(f, h)}
