@@ -183,6 +183,8 @@ func (m machine) fullCmdline(modules []string) string {
 	line := fmt.Sprintf("systemd.hostname=%s no_timer_check systemd.default_timeout_start_sec=900 memmap=1M$%#x", m.host, ramoopsMB<<20)
 	// These make emulation cheaper. With fixed addresses, QEMU translates a library once for all runs of a program.
 	line += " norandmaps init_on_alloc=0 cryptomgr.notests 8250.nr_uarts=1 i8042.nokbd i8042.noaux"
+	// The kernel reports a lockup after about 20 seconds. On a busy machine, a load for kexec takes longer than that.
+	line += " watchdog_thresh=60 rcupdate.rcu_cpu_stall_timeout=120"
 	if khz := tscKHz(); khz != 0 {
 		line += fmt.Sprintf(" tsc_early_khz=%d", khz)
 	}
