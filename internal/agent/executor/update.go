@@ -447,6 +447,12 @@ func (h *Executor) verifyUpdate(ctx context.Context, action converge.OrderedActi
 		return false, nil
 	}
 	_ = h.hands.Rotation.Serve(ctx) // starts what the drain stopped; unfit reports its errors
+	if u.round.Ignored = u.downs.Ignored(); u.round.Touched == nil {
+		_, scope := h.scopeOf(j)
+		u.round.Touched = append([]string{}, scope.Touched...)
+	}
+	u.round.Reloaded = j.Update.Reloaded
+	// The clock is read last. After a stall, an earlier reading would make a restart look older than the update.
 	now, err := h.machine.Uptime()
 	if err != nil {
 		return false, err
@@ -455,11 +461,6 @@ func (h *Executor) verifyUpdate(ctx context.Context, action converge.OrderedActi
 	if action.Boot != j.Boot {
 		updating = math.MaxInt64 // the boot has started every service
 	}
-	if u.round.Ignored = u.downs.Ignored(); u.round.Touched == nil {
-		_, scope := h.scopeOf(j)
-		u.round.Touched = append([]string{}, scope.Touched...)
-	}
-	u.round.Reloaded = j.Update.Reloaded
 	err = p.Settled(ctx, j.Update.Of, &u.round, updating, checking)
 	h.hands.seen.update.Restarts, h.hands.seen.update.Renewed, u.failing = u.round.Restarts, u.round.Renewed, nil
 	if t, ok := errors.AsType[*update.Trouble](err); ok {
