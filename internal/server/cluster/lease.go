@@ -25,6 +25,14 @@ type renewable interface {
 	Recover(context.Context) error
 }
 
+// renew extends the lease, also after an expiry, or after a renewal that was stored after its timeout.
+func renew(ctx context.Context, lease renewable) error {
+	if err := lease.Renew(ctx); !errors.Is(err, store.ErrConflict) {
+		return err
+	}
+	return lease.Recover(ctx)
+}
+
 // KeepLease renews the lease until ctx ends. It gives up, and thereby ends the
 // server, when another server leads or the store has not taken it for too long.
 func (b *Base) KeepLease(ctx context.Context, lease renewable) error {
@@ -37,10 +45,7 @@ func (b *Base) KeepLease(ctx context.Context, lease renewable) error {
 			return nil
 		case <-tick.C:
 		}
-		err := lease.Renew(ctx)
-		if errors.Is(err, store.ErrConflict) { // also after an expiry, or a renewal that was stored after its timeout
-			err = lease.Recover(ctx)
-		}
+		err := renew(ctx, lease)
 		_, held := errors.AsType[*store.HeldError](err)
 		anotherLeads := held || errors.Is(err, store.ErrConflict)
 		switch {
@@ -65,14 +70,14 @@ func (b *Base) KeepLease(ctx context.Context, lease renewable) error {
 const GiveUp = time.Minute
 
 // keeping renews the lease while the state is rebuilt, which takes long for a large fleet.
-func keeping(ctx context.Context, lease *store.Lease, do func(context.Context) error) error {
+func keeping(ctx context.Context, lease renewable, do func(context.Context) error) error {
 	ctx, stop := context.WithCancel(ctx)
 	var wg sync.WaitGroup
 	defer wg.Wait()
 	defer stop()
 	wg.Go(func() {
 		for task.Sleep(ctx, lease.TTL()/3) {
-			_ = lease.Renew(ctx) // if it is lost, the first entry of this epoch says so
+			_ = renew(ctx, lease) // if it is lost, the first entry of this epoch says so
 		}
 	})
 	return do(ctx)

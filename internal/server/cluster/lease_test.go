@@ -61,3 +61,19 @@ func TestLeaseIsLostOnlyToAnotherServer(t *testing.T) {
 		})
 	}
 }
+
+func TestTakeoverRecoversItsLease(t *testing.T) {
+	recovered, stop := context.WithCancel(t.Context())
+	defer stop()
+	err := keeping(t.Context(), &refusedLease{failure: store.ErrUnknown, stop: stop}, func(context.Context) error {
+		select {
+		case <-recovered.Done():
+			return nil
+		case <-time.After(10 * time.Second):
+			return errors.New("the lease was left to expire")
+		}
+	})
+	if err != nil {
+		t.Error(err)
+	}
+}

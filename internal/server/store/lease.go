@@ -116,7 +116,10 @@ func (l *Lease) Announce(ctx context.Context, url string) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.url = url
-	return l.renew(ctx)
+	if err := l.renew(ctx); !errors.Is(err, ErrConflict) {
+		return err
+	}
+	return l.reclaim(ctx) // the answer to an earlier renewal may have been lost
 }
 
 // Release lets another server lead at once. The lease is of no use after it.
@@ -269,6 +272,11 @@ func (s *Store) leadChange(ctx context.Context, subject string, fn func(old []by
 func (l *Lease) Recover(ctx context.Context) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+	return l.reclaim(ctx)
+}
+
+// reclaim is Recover for a caller that holds mu.
+func (l *Lease) reclaim(ctx context.Context) error {
 	seq, held, err := l.store.holder(ctx)
 	if err != nil {
 		return fmt.Errorf("recover lease: %w", err)

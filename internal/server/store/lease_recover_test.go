@@ -83,3 +83,31 @@ func TestRecoveryNoticesARivalThatHasLeft(t *testing.T) {
 		t.Errorf("got %v, want a conflict", err)
 	}
 }
+
+// A takeover cancels its last renewal when the state is rebuilt, and NATS may still store that one.
+func TestAnnouncingSurvivesALostAnswer(t *testing.T) {
+	ctx, s := t.Context(), newRig(t, t.TempDir()).store
+	lease, err := s.Lead(ctx, "only", time.Minute)
+	if err != nil {
+		t.Fatal(err)
+	}
+	known := lease.seq
+	if err := lease.Renew(ctx); err != nil {
+		t.Fatal(err)
+	}
+	lease.seq = known
+	if err := lease.Announce(ctx, "https://only"); err != nil {
+		t.Fatal(err)
+	}
+	want := Leader{Owner: "only", URL: "https://only", Term: lease.Term()}
+	if got, err := s.Leader(ctx); err != nil || got != want {
+		t.Errorf("got %+v (%v), want %+v", got, err, want)
+	}
+
+	if _, err := s.Lead(ctx, "only", time.Minute); err != nil {
+		t.Fatal(err)
+	}
+	if err := lease.Announce(ctx, "https://deposed"); !errors.Is(err, ErrConflict) {
+		t.Errorf("a deposed leader got %v, want a conflict", err)
+	}
+}
