@@ -50,6 +50,8 @@ func (s *Server) onOrders(ctx context.Context, id fleet.HostID, m *nats.Msg) {
 		s.log.Warn("cannot prepare the host's desired state", "host", id, "err", err)
 		return
 	}
+	// These hold during a stop too. Otherwise an agent announces its lists in another form, which the server must fetch.
+	orders.Origins, orders.Binaries = true, true
 	s.adaptKeys(&orders, m.Header.Get(wire.HeaderOrderKey), keys)
 	orders.Crowded = orders.Permit == nil && s.topology.Crowded(m.Reply, orders.Servers) // a host at work stays
 	data, err := json.Marshal(wire.For(protocol, orders))
@@ -79,8 +81,7 @@ func (s *Server) ordersOf(ctx context.Context, id fleet.HostID, protocol int, sa
 	if d, known := s.brake.Halted(id); known {
 		d.Epoch = max(d.Epoch, s.lease.Epoch())
 		signed, err := wire.Sign(s.identity.OrdersKey(), wire.ContextDesired, wire.For(protocol, d))
-		// An agent that is told otherwise announces its lists in another form, which the server would have to fetch.
-		return wire.Orders{Desired: signed, Origins: true, Binaries: true}, err
+		return wire.Orders{Desired: signed}, err
 	}
 	ctx, cancel := context.WithTimeout(ctx, unknownWait)
 	defer cancel()
@@ -123,7 +124,7 @@ func (o *owner) orders(id fleet.HostID, protocol int, now time.Time) (wire.Order
 	}
 	return wire.Orders{Desired: signed, Permit: permit, Monitor: monitor, Lists: o.shelf.Offered(protocol), Console: o.server.kernels.For(id), Watch: o.watches(id), Measure: o.meter.Order(id), Check: h.PendingCheck(), Refresh: o.refreshOrder(id, now),
 		Enrollment: o.recordDigest(h), Shared: h.Status().Shared, History: o.server.History.Stored(id),
-		Packages: o.state.PackageSet(id), Upcoming: o.upcomingSet(id), Updates: o.view.Updates.Request(id, now), Installed: o.view.Updates.RequestInstalled(id, now), Origins: true, Binaries: true, Spread: o.server.ReconnectSpread(len(o.view.ByID)), Servers: o.server.topology.Others(h.Status().Labels), Modules: o.hosts.LacksModules(h, now)}, err
+		Packages: o.state.PackageSet(id), Upcoming: o.upcomingSet(id), Updates: o.view.Updates.Request(id, now), Installed: o.view.Updates.RequestInstalled(id, now), Spread: o.server.ReconnectSpread(len(o.view.ByID)), Servers: o.server.topology.Others(h.Status().Labels), Modules: o.hosts.LacksModules(h, now)}, err
 }
 
 // upcomingSet returns the set that a host should download ahead, or nil. A message has room for only one set.
