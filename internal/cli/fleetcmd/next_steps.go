@@ -33,7 +33,7 @@ func nextSteps(d api.RolloutDetail) []step {
 	}
 	keep := abort(api.RevertKeep, "or end it and keep the change")
 	endings, ifAtFault := []step{do("revert", "or take the change back"), keep}, do("revert", "if the change is the cause")
-	if onlyRestarts(d.Rollout) {
+	if view.OnlyRestarts(d.Rollout) {
 		endings, ifAtFault = []step{keep}, abort(api.RevertKeep, ifAtFault.purpose)
 	}
 	code := reason.Code(d.Code)
@@ -74,7 +74,7 @@ func nextSteps(d api.RolloutDetail) []step {
 		return []step{do("evidence", "see why updates did not go in"), {"afloat updates --by host", "see what each host lacks"}}
 	case d.Coverage != nil && len(d.Coverage.Lacks) > 0, d.State == api.RolloutIncomplete && d.Result == nil:
 		return retrySteps(d)
-	case cmp.Or(d.Halted, d.State) == api.RolloutAborted && d.Have > 0 && d.Can(api.VerbRevert) && code != reason.Superseded && !onlyRestarts(d.Rollout):
+	case cmp.Or(d.Halted, d.State) == api.RolloutAborted && d.Have > 0 && d.Can(api.VerbRevert) && code != reason.Superseded && !view.OnlyRestarts(d.Rollout):
 		return []step{do("revert", "to take the change back")}
 	case d.State == api.RolloutReverted && d.Rule != "" && len(d.Reasons) > len(d.MinorReasons):
 		return []step{do("evidence", "see the evidence")}

@@ -76,12 +76,6 @@ func newRolloutRevert(socket *string) *cobra.Command {
 	return output.AddFlags(cmd)
 }
 
-// onlyRestarts reports whether a rollout restarts services, which no revert takes back.
-func onlyRestarts(r api.Rollout) bool {
-	kind, _, _ := strings.Cut(r.Target, " ")
-	return kind == string(wire.ActionRestart)
-}
-
 // tellReverted reports a revert and what it blocks. The preview is the zero value if the server gave none.
 func tellReverted(cmd *cobra.Command, r api.Rollout, preview api.RevertPreview) error {
 	if err := output.Printf(cmd, r, "rollout %s is %s\n", r.ID, r.State); err != nil {
@@ -91,7 +85,7 @@ func tellReverted(cmd *cobra.Command, r api.Rollout, preview api.RevertPreview) 
 	switch kind, _, _ := strings.Cut(r.Target, " "); {
 	case !tookAny(r) && len(preview.Blocks) == 0:
 		text = fmt.Sprintf("no host had received change %q, so nothing is reverted or blocked\n", r.Target)
-	case onlyRestarts(r):
+	case view.OnlyRestarts(r):
 		text = "a restart cannot be reverted, so this only keeps more hosts from restarting\n"
 	case preview.Rollout != "" && len(preview.Blocks) == 0:
 	case kind == string(wire.ActionPackages): // the block is on the frozen versions, not on the target

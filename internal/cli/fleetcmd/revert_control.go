@@ -81,7 +81,7 @@ func revertOutcome(r api.Rollout, verb api.RolloutVerb) string {
 	if u.Stop != "" {
 		return view.StopText(u)
 	}
-	progress := view.Figure(u.Done, u.Total) + " " + humanize.Plural(u.Total, "host", "hosts") + " reverted"
+	progress := view.Figure(u.Done, u.Total) + " " + humanize.Plural(u.Total, "host", "hosts") + " " + view.UndoVerb(r)
 	if !u.Active && u.Offline == 0 {
 		return "the revert has finished: " + progress
 	}

@@ -10,6 +10,7 @@ import (
 	"github.com/afloat-project/afloat/internal/base/humanize"
 	"github.com/afloat-project/afloat/internal/engine/rollout"
 	"github.com/afloat-project/afloat/internal/engine/tally"
+	"github.com/afloat-project/afloat/internal/model/wire"
 	"github.com/afloat-project/afloat/internal/server/attention"
 )
 
@@ -36,7 +37,7 @@ func ChangedBy(r api.Rollout) Changed {
 	}
 	var c Changed
 	if u := r.Undo; showsUndo(u) {
-		c = Changed{Verb: "reverted", Done: u.Done, Total: u.Total, Undo: true}
+		c = Changed{Verb: UndoVerb(r), Done: u.Done, Total: u.Total, Undo: true}
 		c.Stages = Counts{Reverted: u.Done, Failed: u.Failed, Active: min(phases[Active], u.Total-u.Done-u.Failed)}
 		c.Note = notes(append(acting, note{u.Offline, "offline"}, note{max(u.Failed, r.Failed), "failed"}, note{r.Crashed, "crashed"})...)
 	} else {
@@ -44,7 +45,7 @@ func ChangedBy(r api.Rollout) Changed {
 		c.Done, c.Total = rollout.Counts{Have: r.Have, Of: r.Hosts, Unchanged: r.Unchanged}.Change() // older servers send no Change
 		c.Stages = Counts{Soaking: min(phases[Soaking], c.Done), Active: phases[Active], Failed: r.Failed, Reverted: r.Reverted}
 		c.Stages[Done] = c.Done - c.Stages[Soaking]
-		c.Note = notes(slices.Concat([]note{{r.Unchanged, "unchanged"}}, acting, []note{{r.Failed, "failed"}, {r.Reverted, "reverted"}, {r.Crashed, "crashed"}})...)
+		c.Note = notes(slices.Concat([]note{{r.Unchanged, "unchanged"}}, acting, []note{{r.Failed, "failed"}, {r.Reverted, UndoVerb(r)}, {r.Crashed, "crashed"}})...)
 	}
 	c.Figure, c.Stages[Waiting] = Figure(c.Done, c.Total), max(0, c.Total-c.Stages.Total())
 	return c
@@ -68,13 +69,27 @@ func ChangedVerb(r api.Rollout) string {
 	return "done"
 }
 
+// OnlyRestarts reports whether a rollout restarts services, which cannot be reverted.
+func OnlyRestarts(r api.Rollout) bool {
+	kind, _, _ := strings.Cut(r.Target, " ")
+	return kind == string(wire.ActionRestart)
+}
+
+// UndoVerb returns the words for a host that a rollout's revert has finished with.
+func UndoVerb(r api.Rollout) string {
+	if OnlyRestarts(r) {
+		return "left the rollout"
+	}
+	return "reverted"
+}
+
 // UndoText describes the revert of single updates, or a revert that is stopped. It returns "" if there was none.
 func UndoText(r api.Rollout) string {
 	u := r.Undo
 	if u == nil || len(u.Packages) == 0 && u.Stop == "" {
 		return ""
 	}
-	text := cmp.Or(humanize.List(u.Packages, 3, len(u.Packages)), "the whole rollout") + ": " + Figure(u.Done, u.Total) + " reverted"
+	text := cmp.Or(humanize.List(u.Packages, 3, len(u.Packages)), "the whole rollout") + ": " + Figure(u.Done, u.Total) + " " + UndoVerb(r)
 	if more := notes(note{u.Offline, "offline"}, note{u.Failed, "failed"}); more != "" {
 		text += " (" + more + ")"
 	}
