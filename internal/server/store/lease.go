@@ -13,6 +13,8 @@ import (
 
 	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nats.go/jetstream"
+
+	"github.com/afloat-project/afloat/internal/base/task"
 )
 
 const (
@@ -116,21 +118,39 @@ func (l *Lease) Announce(ctx context.Context, url string) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.url = url
-	if err := l.renew(ctx); !errors.Is(err, ErrConflict) {
-		return err
-	}
-	return l.reclaim(ctx) // the answer to an earlier renewal may have been lost
+	return l.insist(ctx, l.renew)
 }
 
 // Release lets another server lead at once. The lease is of no use after it.
 func (l *Lease) Release(ctx context.Context) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	_, err := l.store.leadPublish(ctx, leaseSubject, l.seq, nil)
-	if err != nil && !errors.Is(err, ErrConflict) { // else another server has it already
+	err := l.insist(ctx, func(ctx context.Context) error {
+		_, err := l.store.leadPublish(ctx, leaseSubject, l.seq, nil)
+		return err
+	})
+	_, held := errors.AsType[*HeldError](err)
+	if anotherLeads := held || errors.Is(err, ErrConflict); err != nil && !anotherLeads {
 		return fmt.Errorf("release lease: %w", err)
 	}
 	return nil
+}
+
+// conflictPause is about as long as a NATS cluster takes to replicate a write.
+const conflictPause = 10 * time.Millisecond
+
+// insist repeats a write for up to one TTL while it conflicts with this lease's own renewals. NATS may store
+// a cancelled renewal, and refuses other writes while it replicates that one. The caller holds mu.
+func (l *Lease) insist(ctx context.Context, write func(context.Context) error) error {
+	for began := time.Now(); ; {
+		err := write(ctx)
+		if !errors.Is(err, ErrConflict) || time.Since(began) > l.ttl || !task.Sleep(ctx, conflictPause) {
+			return err
+		}
+		if err := l.catchUp(ctx); err != nil {
+			return err
+		}
+	}
 }
 
 // Renew keeps the lease for another ttl, or returns ErrConflict: somebody else leads.
@@ -272,11 +292,18 @@ func (s *Store) leadChange(ctx context.Context, subject string, fn func(old []by
 func (l *Lease) Recover(ctx context.Context) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.reclaim(ctx)
+	if err := l.catchUp(ctx); err != nil {
+		return err
+	}
+	err := l.renew(ctx)
+	if errors.Is(err, ErrConflict) { // the expiry or a late renewal may have come between; the next call can tell
+		return fmt.Errorf("recover lease: %w: it changed meanwhile", ErrUnknown)
+	}
+	return err
 }
 
-// reclaim is Recover for a caller that holds mu.
-func (l *Lease) reclaim(ctx context.Context) error {
+// catchUp adopts the lease's stored sequence, unless another server has taken over. The caller holds mu.
+func (l *Lease) catchUp(ctx context.Context) error {
 	seq, held, err := l.store.holder(ctx)
 	if err != nil {
 		return fmt.Errorf("recover lease: %w", err)
@@ -289,11 +316,7 @@ func (l *Lease) reclaim(ctx context.Context) error {
 		return &HeldError{held}
 	}
 	l.seq = seq
-	err = l.renew(ctx)
-	if errors.Is(err, ErrConflict) { // the expiry or a late renewal may have come between; the next call can tell
-		return fmt.Errorf("recover lease: %w: it changed meanwhile", ErrUnknown)
-	}
-	return err
+	return nil
 }
 
 // Keep keeps something small for whichever server leads next, under a name of letters, digits and dashes.

@@ -84,18 +84,40 @@ func TestRecoveryNoticesARivalThatHasLeft(t *testing.T) {
 	}
 }
 
-// A takeover cancels its last renewal when the state is rebuilt, and NATS may still store that one.
-func TestAnnouncingSurvivesALostAnswer(t *testing.T) {
-	ctx, s := t.Context(), newRig(t, t.TempDir()).store
-	lease, err := s.Lead(ctx, "only", time.Minute)
+// leadAndLoseAnAnswer returns a lease that has not heard that its last renewal was stored.
+func leadAndLoseAnAnswer(t *testing.T, s *Store) *Lease {
+	t.Helper()
+	lease, err := s.Lead(t.Context(), "only", time.Minute)
 	if err != nil {
 		t.Fatal(err)
 	}
 	known := lease.seq
-	if err := lease.Renew(ctx); err != nil {
+	if err := lease.Renew(t.Context()); err != nil {
 		t.Fatal(err)
 	}
 	lease.seq = known
+	return lease
+}
+
+func TestReleaseSurvivesALostAnswer(t *testing.T) {
+	ctx, s := t.Context(), newRig(t, t.TempDir()).store
+	deposed, lease := leadAndLoseAnAnswer(t, s), leadAndLoseAnAnswer(t, s)
+	for _, step := range []struct {
+		lease *Lease
+		owner string
+	}{{deposed, "only"}, {lease, ""}} {
+		if err := step.lease.Release(ctx); err != nil {
+			t.Fatal(err)
+		}
+		if got, err := s.Leader(ctx); err != nil || got.Owner != step.owner {
+			t.Errorf("after term %d has let go, the owner is %q (%v), want %q", step.lease.Term(), got.Owner, err, step.owner)
+		}
+	}
+}
+
+func TestAnnouncingSurvivesALostAnswer(t *testing.T) {
+	ctx, s := t.Context(), newRig(t, t.TempDir()).store
+	lease := leadAndLoseAnAnswer(t, s)
 	if err := lease.Announce(ctx, "https://only"); err != nil {
 		t.Fatal(err)
 	}
