@@ -33,6 +33,8 @@ type Trouble struct {
 	Holds bool `json:"holds,omitempty"`
 	// Unverified is set for an Outside symptom that leaves open whether the update works.
 	Unverified bool `json:"unverified,omitempty"`
+	// LeftFailed is wire.Trouble.LeftFailed. Each look decides it anew, so it is not stored.
+	LeftFailed bool `json:"-"`
 }
 
 // Watched returns the updates that the host is to look at now, oldest first: the one in its soak, and
@@ -143,7 +145,7 @@ func (j *Journal) Troubles(o *Observed) (all []wire.Trouble) {
 		for i, t := range troubles {
 			if fits[i] && t.Fault.Symptom.Code.Outside() == outside {
 				all = append(all, wire.Trouble{Nonce: t.Nonce, Symptom: t.Fault.Symptom, Detail: wire.Line(t.Detail, wire.MaxSymptom),
-					UnitLog: wire.Plain(t.Fault.UnitLog, wire.MaxUpdateLog), Suspects: t.Suspects, Holds: t.Holds})
+					UnitLog: wire.Plain(t.Fault.UnitLog, wire.MaxUpdateLog), Suspects: t.Suspects, Holds: t.Holds, LeftFailed: t.LeftFailed})
 			}
 		}
 	}

@@ -75,6 +75,9 @@ func (w Watch) AfterLook(l Look, s Settings) Watch {
 	}
 	for i, t := range troubles {
 		if t.Fault.Symptom.Code == verdict.UnitStopped {
+			if !l.Partial {
+				t.LeftFailed = len(l.Stops) == 0 && slices.Contains(l.Excused, t.Fault.Symptom.Unit)
+			}
 			troubles[i] = withUnverified(t, l.unverified(excused))
 		}
 	}

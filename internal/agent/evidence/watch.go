@@ -137,7 +137,7 @@ func (w Watch) Quiet() bool { return len(w.Troubles)+len(w.seen) == 0 && !w.wait
 // SameTroubles reports whether two watches have troubles with the same effect.
 func (w Watch) SameTroubles(other Watch) bool {
 	return slices.EqualFunc(w.Troubles, other.Troubles, func(a, b converge.Trouble) bool {
-		return a.Nonce == b.Nonce && a.Fault.Symptom == b.Fault.Symptom && a.Holds == b.Holds
+		return a.Nonce == b.Nonce && a.Fault.Symptom == b.Fault.Symptom && a.Holds == b.Holds && a.LeftFailed == b.LeftFailed
 	})
 }
 

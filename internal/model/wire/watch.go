@@ -25,6 +25,8 @@ type Trouble struct {
 	// Holds is set for an Outside symptom that must stop the spread all the same: it began during the run,
 	// so a package's script may be the cause, or the checks fail while it lasts.
 	Holds bool `json:"holds,omitempty" since:"2"`
+	// LeftFailed is set for a service that failed during someone else's stop, and is still failed after it.
+	LeftFailed bool `json:"left_failed,omitempty" since:"2"`
 }
 
 // Limits of Report.Troubles.
@@ -35,13 +37,13 @@ const (
 
 // AnyFailure reports whether some troubles show a failure, or leave one open. A stop for a backup does neither.
 func AnyFailure(all []Trouble) bool {
-	return slices.ContainsFunc(all, func(t Trouble) bool { return t.Symptom.Code.Unhealthy() || t.Holds })
+	return slices.ContainsFunc(all, func(t Trouble) bool { return t.Symptom.Code.Unhealthy() || t.Holds || t.LeftFailed })
 }
 
 // SameTroubles reports whether two reports have the same troubles, whatever their texts.
 func SameTroubles(a, b []Trouble) bool {
 	return slices.EqualFunc(a, b, func(x, y Trouble) bool {
-		return x.Nonce == y.Nonce && x.Symptom == y.Symptom && x.Holds == y.Holds && slices.Equal(x.Suspects, y.Suspects)
+		return x.Nonce == y.Nonce && x.Symptom == y.Symptom && x.Holds == y.Holds && x.LeftFailed == y.LeftFailed && slices.Equal(x.Suspects, y.Suspects)
 	})
 }
 
