@@ -121,6 +121,10 @@ func (v Verification) judgeFailure(e Examination, j *converge.Journal, s Setting
 		}
 		failure = fmt.Sprintf("%s (still failing after %s)", failure, humanize.Rounded(waited))
 	}
+	// The policy's checks run last, so all else passes. After a slow revert, the time is up before Forgives applies.
+	if symptom.Code == verdict.PolicyCheck && j.ActionChecks.Reverting {
+		return Result{Probes: converge.Probes{Known: true, Forgiven: true}}, v
+	}
 	return Result{
 		Probes:    converge.Probes{Known: true, Failed: failure, Symptom: symptom, Excused: unreachable || e.UnhealthyBefore},
 		After:     v.lastSince - e.Began,
