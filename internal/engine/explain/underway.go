@@ -82,6 +82,9 @@ func whileSoaking(t *index.Moment, r *rollout.Rollout, h state.Host) *eligible.B
 	if h.Act != nil {
 		done = "the " + h.Act.String() + " is done"
 	}
+	if r.Phase == rollout.PhaseReverted {
+		return coded(reason.RolloutEnded, eligible.KindOver, newRollout, "%s, and rollout %s has ended without reverting it", done, r.ID)
+	}
 	if r.Phase == rollout.PhasePaused || r.Hold.Rule != "" {
 		return coded(haltedCode(r), eligible.KindHold, decision(r), "%s, but %s", done, halted(r))
 	}

@@ -26,7 +26,7 @@ type Changed struct {
 }
 
 // ChangedBy returns a rollout's progress over the hosts that need the change. Once it is reverted,
-// and while one of its updates is, that is the progress of the revert.
+// and while one of its updates is, that is the progress of the revert. Restarts stay done.
 func ChangedBy(r api.Rollout) Changed {
 	phases := CountsOf(r.Phases, 0)
 	var acting []note
@@ -36,8 +36,8 @@ func ChangedBy(r api.Rollout) Changed {
 		}
 	}
 	var c Changed
-	if u := r.Undo; showsUndo(u) {
-		c = Changed{Verb: UndoVerb(r), Done: u.Done, Total: u.Total, Undo: true}
+	if u := r.Undo; showsUndo(u) && !OnlyRestarts(r) {
+		c = Changed{Verb: "reverted", Done: u.Done, Total: u.Total, Undo: true}
 		c.Stages = Counts{Reverted: u.Done, Failed: u.Failed, Active: min(phases[Active], u.Total-u.Done-u.Failed)}
 		c.Note = notes(append(acting, note{u.Offline, "offline"}, note{max(u.Failed, r.Failed), "failed"}, note{r.Crashed, "crashed"})...)
 	} else {

@@ -20,8 +20,8 @@ func TestRestartIsNeverCountedAsReverted(t *testing.T) {
 			t.Errorf("%s: the note is %q, want %q", target, got, "2 "+want)
 		}
 		r.Undo = &api.RolloutUndo{Done: 2, Total: 3, Stop: "paused"}
-		if got := ChangedBy(r).Verb; got != want {
-			t.Errorf("%s: the verb is %q, want %q", target, got, want)
+		if got := ChangedBy(r); got.Undo != (want == "reverted") {
+			t.Errorf("%s: the progress is %+v", target, got)
 		}
 		if got := UndoText(r); !strings.Contains(got, "2 of 3 "+want) {
 			t.Errorf("%s: got %q, want %q", target, got, want)
