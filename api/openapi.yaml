@@ -7347,6 +7347,9 @@ components:
         holds:
           description: "`holds` is set if a symptom without suspects holds an unfinished rollout all the same."
           type: boolean
+        left_failed:
+          description: "`left_failed` is set for a service that failed while someone else had stopped another, and is still failed."
+          type: boolean
     HostUpdate:
       description: HostUpdate is an update of one package on a host.
       type: object

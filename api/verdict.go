@@ -44,4 +44,6 @@ type HostTrouble struct {
 	Suspects []PackageVersion `json:"suspects,omitempty"`
 	// Holds is set if a symptom without suspects holds an unfinished rollout all the same.
 	Holds bool `json:"holds,omitempty"`
+	// LeftFailed is set for a service that failed while someone else had stopped another, and is still failed.
+	LeftFailed bool `json:"left_failed,omitempty"`
 }

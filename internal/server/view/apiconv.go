@@ -222,7 +222,7 @@ func updateEvidence(e verdict.Evidence) api.UpdateEvidence {
 }
 
 func hostTrouble(t wire.Trouble) api.HostTrouble {
-	return api.HostTrouble{Nonce: t.Nonce, Symptom: symptom(t.Symptom), Detail: t.Detail, UnitLog: t.UnitLog, Suspects: PackageVersions(t.Suspects), Holds: t.Holds}
+	return api.HostTrouble{Nonce: t.Nonce, Symptom: symptom(t.Symptom), Detail: t.Detail, UnitLog: t.UnitLog, Suspects: PackageVersions(t.Suspects), Holds: t.Holds, LeftFailed: t.LeftFailed}
 }
 
 func updateResult(r *wire.UpdateResult) *api.UpdateResult {
